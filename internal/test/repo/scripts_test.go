@@ -1,4 +1,4 @@
-package redispatterns_test
+package repo_test
 
 import (
 	"io/fs"

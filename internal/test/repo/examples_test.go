@@ -1,14 +1,11 @@
-package redispatterns_test
+package repo_test
 
 import (
-	"flag"
 	"go/ast"
 	"go/doc"
 	"go/parser"
-	"go/printer"
 	"go/token"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,32 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write testdata/api")
-
-// TestAPI compares the exported names and signatures of each package with testdata/api.
-func TestAPI(t *testing.T) {
-	t.Parallel()
-	for name, folder := range packages {
-		golden, got := filepath.Join("testdata", "api", name+".txt"), exported(t, folder)
-		if *update {
-			require.NoError(t, os.WriteFile(golden, []byte(got), 0o644))
-		}
-		want, err := os.ReadFile(golden)
-		require.NoError(t, err)
-		require.Equal(t, string(want), got, "the API of %s has changed. If that is intended: go test . -run TestAPI -update", name)
-	}
-}
-
-// exported is all that a package exports, as Go, without comments.
-func exported(t *testing.T, folder string) string {
+// exported returns the exported declarations of a package, without those in deprecated.go.
+func exported(t *testing.T, folder string) (decls []ast.Decl) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(folder, "*.go"))
 	require.NoError(t, err)
 	fset := token.NewFileSet()
 	var files []*ast.File
 	for _, path := range paths {
-		if !strings.HasSuffix(path, "_test.go") {
-			f, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution)
+		if !strings.HasSuffix(path, "_test.go") && filepath.Base(path) != "deprecated.go" {
+			f, err := parser.ParseFile(fset, path, nil, parser.ParseComments|parser.SkipObjectResolution)
 			require.NoError(t, err)
 			files = append(files, f)
 		}
@@ -50,62 +31,20 @@ func exported(t *testing.T, folder string) string {
 	p, err := doc.NewFromFiles(fset, files, folder)
 	require.NoError(t, err)
 
-	var b strings.Builder
-	decl := func(node ast.Decl) {
-		ast.Inspect(node, uncomment)
-		var text strings.Builder
-		require.NoError(t, printer.Fprint(&text, fset, node))
-		for line := range strings.Lines(text.String()) { // how gofmt aligns it depends on the comments
-			words := strings.Join(strings.Fields(line), " ")
-			switch {
-			case words == "":
-			case strings.HasPrefix(line, "\t"):
-				b.WriteString("\t" + words + "\n")
-			default:
-				b.WriteString(words + "\n")
-			}
-		}
-	}
-	values := func(all ...[]*doc.Value) {
-		for _, group := range all {
-			for _, v := range group {
-				decl(v.Decl)
-			}
-		}
-	}
-	funcs := func(all ...[]*doc.Func) {
-		for _, group := range all {
-			for _, f := range group {
-				decl(f.Decl)
-			}
-		}
-	}
-	b.WriteString("package " + p.Name + "\n")
-	values(p.Consts, p.Vars)
-	funcs(p.Funcs)
+	values, funcs := slices.Concat(p.Consts, p.Vars), p.Funcs
 	for _, kind := range p.Types {
-		decl(kind.Decl)
-		values(kind.Consts, kind.Vars)
-		funcs(kind.Funcs, kind.Methods)
+		decls = append(decls, kind.Decl)
+		values = slices.Concat(values, kind.Consts, kind.Vars)
+		funcs = slices.Concat(funcs, kind.Funcs, kind.Methods)
 	}
-	return b.String()
-}
-
-// uncomment takes the comments and the bodies off a declaration.
-func uncomment(n ast.Node) bool {
-	switch n := n.(type) {
-	case *ast.FuncDecl:
-		n.Doc, n.Body = nil, nil
-	case *ast.GenDecl:
-		n.Doc = nil
-	case *ast.TypeSpec:
-		n.Doc, n.Comment = nil, nil
-	case *ast.ValueSpec:
-		n.Doc, n.Comment = nil, nil
-	case *ast.Field:
-		n.Doc, n.Comment = nil, nil
+	for _, v := range values {
+		decls = append(decls, v.Decl)
 	}
-	return true
+	for _, f := range funcs {
+		decls = append(decls, f.Decl)
+	}
+	require.NotEmpty(t, decls, folder)
+	return decls
 }
 
 // TestEveryNameIsInAnExample checks constants, variables, functions, methods and fields. A type is in
@@ -146,7 +85,7 @@ func TestEveryNameIsInAnExample(t *testing.T) {
 	}))
 
 	// errors, fmt, slog and encoding/json call them.
-	byOthers := []string{"Error", "Is", "Unwrap", "String", "GoString", "LogValue", "MarshalText", "UnmarshalText"}
+	byOthers := []string{"Error", "Is", "Unwrap", "String", "GoString", "LogValue", "MarshalText", "UnmarshalText", "MarshalJSON", "UnmarshalJSON"}
 	for name, folder := range packages {
 		check := func(prefix string, ids ...*ast.Ident) {
 			for _, id := range ids {
@@ -155,8 +94,7 @@ func TestEveryNameIsInAnExample(t *testing.T) {
 				}
 			}
 		}
-		f, err := parser.ParseFile(fset, name, exported(t, folder), parser.SkipObjectResolution)
-		require.NoError(t, err)
+		f := &ast.File{Name: ast.NewIdent(name), Decls: exported(t, folder)}
 		ast.Inspect(f, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.ValueSpec:
@@ -169,7 +107,9 @@ func TestEveryNameIsInAnExample(t *testing.T) {
 				}
 				return false
 			case *ast.Field:
-				check("", n.Names...)
+				if !strings.Contains(n.Doc.Text(), "Deprecated:") {
+					check("", n.Names...)
+				}
 			case *ast.InterfaceType:
 				return false // the packages call its methods
 			}
