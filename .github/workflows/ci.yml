@@ -13,6 +13,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # .ci/compat builds the earlier releases
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
