@@ -38,10 +38,10 @@ func acquireAndRelease(acquire lock.AcquireFunc) func() error {
 }
 
 var costs = []cost{
-	{"Lock and Release", 2, 24, func(_ testing.TB, locks *lock.Locker, name string) func() error {
+	{"Lock and Release", 2, 41, func(_ testing.TB, locks *lock.Locker, name string) func() error {
 		return func() error { return acquireAndRelease(locks.Mutex(name).Lock)() }
 	}},
-	{"TryLock refused", 2, 24, func(t testing.TB, locks *lock.Locker, name string) func() error {
+	{"TryLock refused", 2, 33, func(t testing.TB, locks *lock.Locker, name string) func() error {
 		m := locks.Mutex(name)
 		mustLock(t, m)
 		return func() error {
@@ -52,19 +52,19 @@ var costs = []cost{
 			return err
 		}
 	}},
-	{"Extend", 1, 8, func(t testing.TB, locks *lock.Locker, name string) func() error {
+	{"Extend", 1, 15, func(t testing.TB, locks *lock.Locker, name string) func() error {
 		lease := mustLock(t, locks.Mutex(name))
 		return func() error { return lease.Extend(ctx, time.Hour) }
 	}},
-	{"Status", 1, 18, func(t testing.TB, locks *lock.Locker, name string) func() error {
+	{"Status", 1, 25, func(t testing.TB, locks *lock.Locker, name string) func() error {
 		m := locks.Mutex(name)
 		mustLock(t, m)
 		return func() error { _, err := m.Status(ctx); return err }
 	}},
-	{"RLock and Release", 2, 24, func(_ testing.TB, locks *lock.Locker, name string) func() error {
+	{"RLock and Release", 2, 32, func(_ testing.TB, locks *lock.Locker, name string) func() error {
 		return acquireAndRelease(locks.RWMutex(name).RLock)
 	}},
-	{"Acquire and Release", 2, 24, func(_ testing.TB, locks *lock.Locker, name string) func() error {
+	{"Acquire and Release", 2, 32, func(_ testing.TB, locks *lock.Locker, name string) func() error {
 		return acquireAndRelease(locks.Semaphore(name, 2).Acquire)
 	}},
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 const (
@@ -59,7 +59,7 @@ func (c *claim) dismissAll(ctx context.Context, d *dismissal) {
 		tokens, late := d.tokens[:n], d.late
 		d.tokens, d.late = d.tokens[n:], nil
 		l.mu.Unlock()
-		err := script.Cleanup(ctx, func(ctx context.Context) error { return c.dismiss(ctx, tokens) })
+		err := rediscall.Cleanup(ctx, func(ctx context.Context) error { return c.dismiss(ctx, tokens) })
 		if len(late) > 0 {
 			time.AfterFunc(lateness, func() {
 				if l.closing.Err() == nil {

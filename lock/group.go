@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // All returns an AcquireFunc that acquires several mutexes, or none of them. It always
@@ -78,7 +78,7 @@ func Majority(mutexes ...*Mutex) AcquireFunc {
 			}
 			// The pause is random, so that callers who took servers from each other do not do so
 			// again.
-			script.Sleep(ctx, retryPause+rand.N(2*retryPause))
+			rediscall.Sleep(ctx, retryPause+rand.N(2*retryPause))
 		}
 	}
 }

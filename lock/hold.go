@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A hold is a call that wants a lock, and then the lease it has acquired.
@@ -98,7 +98,7 @@ func (h *hold) abandon(err error, acquired bool) {
 	h.end(err)
 	h.claim.locker.forget(h)
 	refused := errors.Is(err, ErrNotAcquired)
-	if err != errDone && (acquired || h.waited || !refused && !script.IsUnsent(err)) {
+	if err != errDone && (acquired || h.waited || !refused && !rediscall.IsUnsent(err)) {
 		h.claim.dismissLater(h.ctx, !refused, &h.secret)
 	}
 }
@@ -221,7 +221,7 @@ func (h *hold) release(ctx context.Context) error {
 		release = releaseScript
 	}
 	held, err := h.claim.release(ctx, release, &h.secret)
-	if script.IsUnknown(err) {
+	if rediscall.IsUnknown(err) {
 		// Then it is normal that the lock is not held any more. If the server hangs, the time of this
 		// call is over.
 		h.unsure = true

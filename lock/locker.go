@@ -11,14 +11,15 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/redispatterns/redispatterns"
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // A Locker creates locks. A process needs only one. It is safe for concurrent use.
 type Locker struct {
-	callTime   time.Duration  // how long a call to Redis may take
-	client     *script.Client // ends calls after callTime
-	background *script.Client // for polls and renewals; ends calls after backgroundTime
+	callTime   time.Duration     // how long a call to Redis may take
+	client     *rediscall.Client // ends calls after callTime
+	background *rediscall.Client // for polls and renewals; ends calls after backgroundTime
 	opts       Options
 	ttl        any           // opts.TTL in milliseconds, boxed once
 	firstLease time.Duration // of a waiter; it is then renewed
@@ -54,7 +55,7 @@ func newLocker(client redispatterns.Client, options *Options) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	if opts.Replicas > 0 && serverOf(client) == nil {
+	if opts.Replicas > 0 && topology.ServerOf(client) == nil {
 		return nil, fmt.Errorf("Options.Replicas does not work with a %T", client)
 	}
 	l := &Locker{
@@ -70,10 +71,10 @@ func newLocker(client redispatterns.Client, options *Options) (*Locker, error) {
 		dismissals: map[string]*dismissal{},
 		callTime:   max(opts.TTL, time.Second),
 	}
-	if l.client, err = script.NewClient(client, l.callTime); err != nil {
+	if l.client, err = rediscall.NewClient(client, l.callTime); err != nil {
 		return nil, err
 	}
-	if l.background, err = script.NewClient(client, backgroundTime); err != nil {
+	if l.background, err = rediscall.NewClient(client, backgroundTime); err != nil {
 		return nil, err
 	}
 	l.closing, l.close = context.WithCancel(context.Background())

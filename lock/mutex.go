@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
-	"github.com/redispatterns/redispatterns/internal/script"
 )
 
 // A Mutex is held by one caller at a time. It is safe for concurrent use.
@@ -71,14 +71,14 @@ func (c *claim) giveBack(ctx context.Context, secret, token string) {
 	}
 	l.mu.Lock()
 	started := l.run(func() {
-		_ = script.Cleanup(ctx, back)
-		if script.Sleep(l.closing, lateness) {
-			_ = script.Cleanup(ctx, back)
+		_ = rediscall.Cleanup(ctx, back)
+		if rediscall.Sleep(l.closing, lateness) {
+			_ = rediscall.Cleanup(ctx, back)
 		}
 	})
 	l.mu.Unlock()
 	if !started { // after Close
-		_ = script.Cleanup(ctx, back)
+		_ = rediscall.Cleanup(ctx, back)
 	}
 }
 

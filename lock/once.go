@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A Once keeps several processes from doing the same work. It is safe for concurrent
@@ -100,8 +100,8 @@ func (h *hold) remember(keep time.Duration) (ok bool, err error) {
 	ctx, closing := context.WithoutCancel(h.ctx), h.claim.locker.closing
 	for began := time.Now(); ; {
 		ok, err = h.claim.done(ctx, &h.secret, keep)
-		hopeless := script.IsReply(err) || errors.Is(err, redis.ErrClosed) || time.Since(began) > maxRemember
-		if err == nil || hopeless || !script.Sleep(closing, retryPause) {
+		hopeless := rediscall.IsReply(err) || errors.Is(err, redis.ErrClosed) || time.Since(began) > maxRemember
+		if err == nil || hopeless || !rediscall.Sleep(closing, retryPause) {
 			return ok, err
 		}
 	}

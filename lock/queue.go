@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 const (
@@ -207,7 +207,7 @@ func (q *queue) fail(err error) {
 	patience := max(q.claim.locker.opts.TTL, maxFirstLease)
 	for _, w := range slices.Clone(q.waiters) {
 		w.state = err
-		if w.replied.IsZero() && script.IsReply(err) || time.Since(later(w.hold.called, w.replied)) > patience {
+		if w.replied.IsZero() && rediscall.IsReply(err) || time.Since(later(w.hold.called, w.replied)) > patience {
 			q.finish(w, err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // gather is how long a renewal waits for others, in order to share a round trip with them.
@@ -137,7 +137,7 @@ var errNoReply = fmt.Errorf("no reply from Redis within %v", backgroundTime)
 // renew extends leases in one round trip.
 func (l *Locker) renew(due []*hold) {
 	ctx, sent := context.Background(), time.Now()
-	renewals, err := script.RepeatUnexecuted(ctx, l.background, due[0].claim.key(), func(ctx context.Context) ([]renewal, error) {
+	renewals, err := rediscall.RepeatUnexecuted(ctx, l.background, due[0].claim.key(), func(ctx context.Context) ([]renewal, error) {
 		renewals, cmds := make([]renewal, len(due)), make([]redis.Cmder, len(due))
 		for i, h := range due {
 			ttl := h.nextTTL(sent)

@@ -8,30 +8,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns"
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // replicaTimeout is how long the replicas may take to confirm an acquisition.
 const replicaTimeout = 500 * time.Millisecond
-
-// serverOf returns a function that returns the client of the server that has a key. It returns nil
-// if c cannot name it.
-func serverOf(c redispatterns.Client) func(ctx context.Context, key string) (redispatterns.Client, error) {
-	switch c := c.(type) {
-	case interface {
-		MasterForKey(context.Context, string) (*redis.Client, error)
-	}:
-		return func(ctx context.Context, key string) (redispatterns.Client, error) { return c.MasterForKey(ctx, key) }
-	case interface {
-		GetShardClientForKey(string) (*redis.Client, error)
-	}:
-		return func(_ context.Context, key string) (redispatterns.Client, error) { return c.GetShardClientForKey(key) }
-	case interface{ Options() *redis.Options }:
-		return func(context.Context, string) (redispatterns.Client, error) { return c.(redispatterns.Client), nil }
-	}
-	return nil
-}
 
 // replicate waits until enough replicas have the lease. WAIT refers to what its own connection has
 // written. So the lease is extended on that connection first, which is replicated after the
@@ -42,8 +24,8 @@ func (h *hold) replicate() error {
 	if err := h.extend(h.ctx, l.opts.TTL); err != nil { // so that the server has the script
 		return err
 	}
-	confirmed, err := script.Repeat(h.ctx, l.client, c.key(), func(ctx context.Context) (int64, error) {
-		server, err := serverOf(l.client.Redis)(ctx, c.key())
+	confirmed, err := rediscall.Repeat(h.ctx, l.client, c.key(), func(ctx context.Context) (int64, error) {
+		server, err := topology.ServerOf(l.client.Redis)(ctx, c.key())
 		if err != nil {
 			return 0, err
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // listen subscribes to the channel of this Locker, unless that has been done. The caller holds
@@ -18,7 +19,7 @@ func (l *Locker) listen() {
 		return
 	}
 	l.listening = true
-	if _, ring := l.client.Redis.(interface{ Options() *redis.RingOptions }); ring {
+	if topology.IsRing(l.client.Redis) {
 		return // it would subscribe on one server only, and so its waiters poll more often
 	}
 	l.run(func() {

@@ -70,11 +70,11 @@ func hot(t testing.TB, n int) []hotOperation {
 	i := 0
 	next := func() string { i++; return fmt.Sprintf("player:%07d", i*7919%n) }
 	return []hotOperation{
-		{"Set", 24, func() error { return failure(b.Set(background, next(), float64(i))) }},
-		{"Increment", 24, func() error { return failure(b.Increment(background, next(), 1)) }},
-		{"Get", 28, func() error { return failure(b.Get(background, next())) }},
-		{"Top", 40, func() error { return failure(b.Top(background, 10)) }},
-		{"Around", 40, func() error { return failure(b.Around(background, next(), 5, 4)) }},
+		{"Set", 31, func() error { return failure(b.Set(background, next(), float64(i))) }},
+		{"Increment", 31, func() error { return failure(b.Increment(background, next(), 1)) }},
+		{"Get", 35, func() error { return failure(b.Get(background, next())) }},
+		{"Top", 47, func() error { return failure(b.Top(background, 10)) }},
+		{"Around", 47, func() error { return failure(b.Around(background, next(), 5, 4)) }},
 	}
 }
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // An Aggregate is how Merge combines scores.
@@ -61,7 +61,7 @@ func (b *Leaderboard) merge(ctx context.Context, how Aggregate, boards []*Leader
 		}
 		keys = append(keys, at.key)
 	}
-	patient, err := script.NewClient(b.client.Redis, mergeTimeout)
+	patient, err := rediscall.NewClient(b.client.Redis, mergeTimeout)
 	if err != nil {
 		return err
 	}
@@ -77,8 +77,8 @@ func (b *Leaderboard) merge(ctx context.Context, how Aggregate, boards []*Leader
 var errEarliestFirst = errors.New("boards with EarliestFirst cannot be merged")
 
 // sameServer reports whether two keys are certainly on one server.
-func sameServer(client any, a, b string) bool {
-	if _, isRing := client.(interface{ Options() *redis.RingOptions }); isRing { // it has no slots
+func sameServer(client topology.Client, a, b string) bool {
+	if topology.IsRing(client) { // it has no slots
 		return rediskey.Hashed(a) == rediskey.Hashed(b)
 	}
 	return rediskey.Slot(a) == rediskey.Slot(b)
@@ -86,12 +86,6 @@ func sameServer(client any, a, b string) bool {
 
 // refusesMissingKeys reports whether the client has a single server, or servers that return an
 // error if a command has keys of another one. A Ring, for example, would find no members there.
-func refusesMissingKeys(client any) bool {
-	switch client.(type) {
-	case interface{ Options() *redis.Options }, interface {
-		Config() redis.AutoPipelineOptions
-	}:
-		return true
-	}
-	return false
+func refusesMissingKeys(client topology.Client) bool {
+	return topology.IsSingle(client) || topology.IsAutoPipeliner(client)
 }

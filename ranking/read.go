@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // Get returns the standing of a member. If the score changes at that moment, the rank may already be
@@ -166,7 +166,7 @@ func (b *Leaderboard) Count(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, b.wrap("count", err)
 	}
-	n, err := script.Repeat(ctx, b.client, at.key, func(ctx context.Context) (int64, error) {
+	n, err := rediscall.Repeat(ctx, b.client, at.key, func(ctx context.Context) (int64, error) {
 		cmd := redis.NewIntCmd(ctx, "zcard", at.key)
 		err := b.client.Process(ctx, cmd)
 		return cmd.Val(), err

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/internal/script"
 )
@@ -54,7 +55,7 @@ const (
 // A store has what the boards of one name have in common. Its methods send most commands and decode
 // the replies.
 type store struct {
-	client                 *script.Client
+	client                 *rediscall.Client
 	name                   string
 	options                Options
 	order, ties, size, ttl any // as the scripts take them
@@ -65,7 +66,7 @@ func newStore(client redispatterns.Client, name string, opts *Options) (*store, 
 	if err != nil {
 		return nil, err
 	}
-	c, err := script.NewClient(client, timeout)
+	c, err := rediscall.NewClient(client, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +256,7 @@ func (s *store) find(ctx context.Context, boards []*board, members []string) ([]
 // than a script. A write by another client can fall between them, but they change nothing.
 func (s *store) standing(ctx context.Context, b *board, member string) (Standing, error) {
 	command := [...]string{HighestFirst: "zrevrank", LowestFirst: "zrank"}[s.options.Order]
-	return script.Repeat(ctx, s.client, b.key, func(ctx context.Context) (Standing, error) {
+	return rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (Standing, error) {
 		score := redis.NewFloatCmd(ctx, "zscore", b.key, member)
 		rank := redis.NewIntCmd(ctx, command, b.key, member)
 		total := redis.NewIntCmd(ctx, "zcard", b.key)
@@ -272,7 +273,7 @@ func (s *store) standing(ctx context.Context, b *board, member string) (Standing
 // rank, first must be 0.
 func (s *store) positions(ctx context.Context, b *board, first, last int) ([]Entry, error) {
 	command := [...]string{HighestFirst: "zrevrange", LowestFirst: "zrange"}[s.options.Order]
-	rows, err := script.Repeat(ctx, s.client, b.key, func(ctx context.Context) ([]redis.Z, error) {
+	rows, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) ([]redis.Z, error) {
 		cmd := redis.NewZSliceCmd(ctx, command, b.key, first, last, "withscores")
 		err := s.client.Process(ctx, cmd)
 		return cmd.Val(), err

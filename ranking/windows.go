@@ -8,11 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/clock"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // Windows are several boards that are updated together. They are safe for concurrent use.
@@ -62,9 +61,8 @@ func newWindows(client redispatterns.Client, name string, windows []Window, opts
 // Their tag has the same slot as its key, but a Ring has no slots: it selects the server by the
 // text of the tag.
 func (w *Windows) areApart() bool {
-	_, isRing := w.client.Redis.(interface{ Options() *redis.RingOptions })
 	before, _ := rediskey.Tag(w.options.Prefix + w.name)
-	return isRing && len(before) > len("{")
+	return topology.IsRing(w.client.Redis) && len(before) > len("{")
 }
 
 // window returns the Window with the given period, or nil.

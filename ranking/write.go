@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // Set sets the score of a member.
@@ -135,7 +135,7 @@ func checkScore(member string, score float64) error {
 
 // noReply makes the error of an increment match ErrNoReply if it may have been executed.
 func noReply(err error) error {
-	if script.IsUnknown(err) {
+	if rediscall.IsUnknown(err) {
 		return fmt.Errorf("%w: %w", ErrNoReply, err)
 	}
 	return err

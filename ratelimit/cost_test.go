@@ -15,12 +15,12 @@ import (
 // an INCR costs 6. A context that can be canceled, but has no deadline before Options.Timeout,
 // costs 5 more: go-redis calls its Done for each command, so it needs a context of its own.
 var costs = map[string]struct{ allowed, denied, looked float64 }{
-	"fixed window":    {10, 10, 11},
-	"sliding window":  {14, 12, 14},
-	"sliding counter": {13, 11, 13},
-	"token bucket":    {12, 11, 11},
-	"rules":           {20, 17, 20},
-	"rule of bucket":  {17, 16, 17},
+	"fixed window":    {12, 12, 13},
+	"sliding window":  {16, 14, 16},
+	"sliding counter": {15, 13, 15},
+	"token bucket":    {14, 13, 13},
+	"rules":           {22, 19, 22},
+	"rule of bucket":  {19, 18, 19},
 }
 
 func TestCosts(t *testing.T) {

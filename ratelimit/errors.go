@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // ErrLimited is returned by Wait and WaitN if the event would not be allowed before ctx
@@ -18,7 +18,7 @@ func wrap(operation, key string, err error) error {
 		return nil
 	case err == ErrLimited:
 		return fmt.Errorf("%w: %s %.64q", err, operation, key)
-	case script.IsUnknown(err):
+	case rediscall.IsUnknown(err):
 		return fmt.Errorf("ratelimit: %s %.64q: outcome unknown: %w", operation, key, err)
 	}
 	return fmt.Errorf("ratelimit: %s %.64q: %w", operation, key, err)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // Never is the RetryAfter of an event that no waiting helps: it costs more than the limit,
@@ -117,7 +117,7 @@ func (e *event) setCost(ctx context.Context, operation string, cost int) error {
 		err = e.limiter.algorithm.correct(context.WithoutCancel(ctx), e, cost)
 	}
 	e.limiter.denied.forget(e.key)
-	if err == nil || script.IsUnknown(err) { // it may have been changed, so it must not be changed again
+	if err == nil || rediscall.IsUnknown(err) { // it may have been changed, so it must not be changed again
 		e.cost = cost
 	}
 	return wrap(operation, e.key, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/script"
 )
 
@@ -119,7 +120,7 @@ func (s *store) increment(ctx context.Context, key string, limit int, left time.
 	if err != nil {
 		return 0, err
 	}
-	used, err := script.RepeatUnexecuted(ctx, s.client, key, func(ctx context.Context) (int, error) {
+	used, err := rediscall.RepeatUnexecuted(ctx, s.client, key, func(ctx context.Context) (int, error) {
 		cmd := redis.NewIntCmd(ctx, "incrby", key, 1)
 		if err := s.client.Process(ctx, cmd); err != nil {
 			return 0, err
@@ -144,7 +145,7 @@ func (s *store) getCount(ctx context.Context, key string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	text, err := script.Repeat(ctx, s.client, key, func(ctx context.Context) (string, error) {
+	text, err := rediscall.Repeat(ctx, s.client, key, func(ctx context.Context) (string, error) {
 		cmd := redis.NewStringCmd(ctx, "get", key)
 		err := s.client.Process(ctx, cmd)
 		return cmd.Val(), err
@@ -174,7 +175,7 @@ func (s *store) addToLog(ctx context.Context, key string, req request, name int6
 	limit := req.limits[0]
 	r, err := s.ints(ctx, slidingWindowScript, 5, key, req.n, req.patience.Microseconds(), limit.Events, limit.Per.Microseconds(), name)
 	if err != nil {
-		if !script.IsReply(err) && !script.IsUnsent(err) && !script.IsUnknown(err) && !errors.As(err, new(*downError)) {
+		if !rediscall.IsReply(err) && !rediscall.IsUnsent(err) && !rediscall.IsUnknown(err) && !errors.As(err, new(*downError)) {
 			err = fmt.Errorf("outcome unknown: %w", err) // it was repeated, but never had a reply
 		}
 		return decision{}, err

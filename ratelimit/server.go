@@ -14,23 +14,24 @@ import (
 
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/clock"
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // A store is Redis as the algorithms see it. It does not ask a server that does not reply.
 type store struct {
-	client  *script.Client
+	client  *rediscall.Client
 	prefix  string
 	timeout time.Duration
 	recent  *recent // for fixed windows
 
-	servers script.PerServer[server]
+	servers topology.PerServer[server]
 
 	clockKeys [16]string
 }
 
 func newStore(client redispatterns.Client, opts Options) (*store, error) {
-	c, err := script.NewClient(client, opts.Timeout)
+	c, err := rediscall.NewClient(client, opts.Timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +106,7 @@ func (c call) done(err error) error {
 			c.server.down.Store(&downError{err})
 			go c.probe()
 		}
-	case script.IsReply(err):
+	case rediscall.IsReply(err):
 		c.server.replied()
 	}
 	if wrongType {
@@ -123,7 +124,7 @@ func (s *server) replied() {
 
 // isWrongType reports whether the server replied that it cannot use the value of the key.
 func isWrongType(err error) bool {
-	return err != nil && script.IsReply(err) &&
+	return err != nil && rediscall.IsReply(err) &&
 		(strings.Contains(err.Error(), "WRONGTYPE") || strings.Contains(err.Error(), "not an integer"))
 }
 
@@ -134,19 +135,17 @@ func (s *store) isSlow(began time.Time) bool { return time.Since(began) >= min(s
 func (c call) probe() {
 	for {
 		began := time.Now()
-		_, err := script.Repeat(context.Background(), c.store.client, c.key, func(ctx context.Context) (bool, error) {
+		_, err := rediscall.Repeat(context.Background(), c.store.client, c.key, func(ctx context.Context) (bool, error) {
 			cmd := redis.NewBoolCmd(ctx, "pexpire", c.key, 1, "gt")
 			return true, c.store.client.Process(ctx, cmd)
 		})
-		replied := err == nil || script.IsReply(err) && !c.store.isSlow(began) // else it cannot write
+		replied := err == nil || rediscall.IsReply(err) && !c.store.isSlow(began) // else it cannot write
 		if replied || errors.Is(err, redis.ErrClosed) {
 			c.server.failures.Store(0)
 			c.server.down.Store(nil)
 			return
 		}
-		if cluster, ok := c.store.client.Redis.(interface{ ReloadState(context.Context) }); ok {
-			cluster.ReloadState(context.Background()) // a replica may have taken over
-		}
+		topology.Reload(c.store.client.Redis) // a replica may have taken over
 		time.Sleep(probePause)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // horizon is how far ahead events are counted for callers of Wait. If their process dies, and
@@ -33,7 +33,7 @@ func (l *Limiter) WaitN(ctx context.Context, key string, n int) (Result, error) 
 func (l *Limiter) wait(ctx context.Context, key string, n int) (Result, error) {
 	r, err := l.reserve(ctx, key, n)
 	reserved := time.Now()
-	if err != nil || r.wait == 0 || script.Sleep(ctx, r.wait) || time.Since(reserved) >= r.wait { // the event and the deadline may coincide
+	if err != nil || r.wait == 0 || rediscall.Sleep(ctx, r.wait) || time.Since(reserved) >= r.wait { // the event and the deadline may coincide
 		return r, err
 	}
 	_ = r.Refund(ctx)
@@ -80,7 +80,7 @@ func (l *Limiter) reserve(ctx context.Context, key string, n int) (Result, error
 // whether ctx is still valid then.
 func (l *Limiter) sleepUntil(ctx context.Context, due time.Time, key string, n int) bool {
 	for time.Until(due) > longestPause {
-		if !script.Sleep(ctx, longestPause) {
+		if !rediscall.Sleep(ctx, longestPause) {
 			return false
 		}
 		r, err := l.ask(ctx, key, n, peek)
@@ -91,7 +91,7 @@ func (l *Limiter) sleepUntil(ctx context.Context, due time.Time, key string, n i
 			due = sooner
 		}
 	}
-	return script.Sleep(ctx, time.Until(due))
+	return rediscall.Sleep(ctx, time.Until(due))
 }
 
 // A queue holds the callers in this process whose events are too far ahead to be counted, in order

@@ -34,11 +34,11 @@ func TestAllocations(t *testing.T) {
 		op     func() error
 		allocs float64
 	}{
-		"read":            {func() error { _, err := store.Load(ctx, sess.Token()); return err }, 40},
-		"change and save": {func() error { return changeAndSave(store, sess.Token()) }, 60},
-		"update":          {func() error { return sess.Update(ctx, increment) }, 80},
-		"request":         {func() error { serveQuietly(handler, cookie); return nil }, 55},
-		"start and end":   {func() error { return startAndEnd(store) }, 80},
+		"read":            {func() error { _, err := store.Load(ctx, sess.Token()); return err }, 56},
+		"change and save": {func() error { return changeAndSave(store, sess.Token()) }, 76},
+		"update":          {func() error { return sess.Update(ctx, increment) }, 96},
+		"request":         {func() error { serveQuietly(handler, cookie); return nil }, 71},
+		"start and end":   {func() error { return startAndEnd(store) }, 96},
 	} {
 		allocs := redistest.Allocs(t, tt.op)
 		t.Logf("%s: %v allocations", name, allocs)

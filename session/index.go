@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // The index of a user is a sorted set of the IDs of the user's sessions. A login and each renewal
@@ -160,7 +160,7 @@ func (s *Store[T]) updateAll(ctx context.Context, user string, fn func(*T) error
 			continue
 		}
 		failed = errors.Join(failed, wrap("update", s.db.key(id), err))
-		if stopped != nil || !script.IsReply(err) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrTooLarge) {
+		if stopped != nil || !rediscall.IsReply(err) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrTooLarge) {
 			break // if Redis does not reply, the other sessions would take as long
 		}
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 var (
@@ -58,22 +60,22 @@ const (
 // A db sends the commands of a Store. "Which command" is decided here, and "when" in the other
 // files, except that processRenewal drops renewals if there are too many.
 type db struct {
-	*script.Client
+	*rediscall.Client
 	prefix   string
 	timeout  time.Duration
 	renewing sync.Map // the renewals that hold a connection: a chan struct{} for each server
 }
 
 func newDB(client redispatterns.Client, opts Options) (*db, error) {
-	c, err := script.NewClient(client, opts.Timeout)
+	c, err := rediscall.NewClient(client, opts.Timeout)
 	if err != nil {
 		return nil, err
 	}
-	if c, ok := client.(interface{ Options() *redis.ClusterOptions }); ok && c.Options().ReadOnly {
+	if topology.ReadsReplicas(client) {
 		return nil, errors.New("the client reads from replicas, which lack the latest sessions: ClusterOptions.ReadOnly, " +
 			"RouteByLatency and RouteRandomly must be false")
 	}
-	if _, ok := client.(interface{ IsBlocking() bool }); ok { // an AutoPipeliner
+	if topology.IsAutoPipeliner(client) {
 		c.Redis = &merging{Client: client}
 	}
 	return &db{Client: c, prefix: opts.Prefix, timeout: opts.Timeout}, nil
@@ -128,7 +130,7 @@ func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millis
 // read returns the session with the given ID.
 func (d *db) read(ctx context.Context, id string) (record, error) {
 	key := d.key(id)
-	r, err := script.Repeat(ctx, d.Client, key, func(ctx context.Context) (record, error) {
+	r, err := rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (record, error) {
 		left, hash := readCommands(ctx, key)
 		if err := d.Pipelined(ctx, left, hash); err != nil {
 			return record{}, err
@@ -143,7 +145,7 @@ func (d *db) read(ctx context.Context, id string) (record, error) {
 
 // readAll returns the sessions with the given IDs, except those that do not exist.
 func (d *db) readAll(ctx context.Context, ids []string) ([]record, error) {
-	return script.Repeat(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
+	return rediscall.Repeat(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
 		cmds := make([]redis.Cmder, 0, 2*len(ids))
 		for _, id := range ids {
 			left, hash := readCommands(ctx, d.key(id))
@@ -194,7 +196,7 @@ func (d *db) renew(ctx context.Context, id, user string, idle, patience time.Dur
 		}
 		return d.processRenewal(ctx, key, patience, renewal)
 	}
-	failed, err := script.Repeat(ctx, d.Client, key, func(ctx context.Context) (failed, _ error) {
+	failed, err := rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (failed, _ error) {
 		return attempt(ctx), nil // as a value, because Repeat would repeat after an error
 	})
 	if err = cmp.Or(err, failed); err != nil {
@@ -243,7 +245,7 @@ func (d *db) rotate(
 func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (newer string, err error) {
 	began, keys, conflict := time.Now(), script.Keys{d.key(id)}, ErrConflict
 	version, err := s.NoRetry().Int(ctx, d.Client, keys, args...)
-	if script.IsUnknown(err) {
+	if rediscall.IsUnknown(err) {
 		conflict = fmt.Errorf("%w: %w", ErrNoReply, err)
 		ctx, cancel := context.WithDeadline(ctx, began.Add(d.timeout))
 		defer cancel()
@@ -266,7 +268,7 @@ func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, 
 
 // end ends sessions, if owner is not empty only those that belong to this user.
 func (d *db) end(ctx context.Context, userField, owner string, ids ...string) error {
-	_, err := script.Repeat(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) (struct{}, error) {
+	_, err := rediscall.Repeat(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) (struct{}, error) {
 		cmds := make([]redis.Cmder, len(ids))
 		for i, id := range ids {
 			cmds[i] = eval(ctx, endSource, d.key(id), userField, owner)
@@ -278,7 +280,7 @@ func (d *db) end(ctx context.Context, userField, owner string, ids ...string) er
 
 // enter adds a session to a user's index and returns the number of entries.
 func (d *db) enter(ctx context.Context, user, id string, idle time.Duration) (int64, error) {
-	return script.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (int64, error) {
+	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (int64, error) {
 		cmd := d.entry(ctx, user, id, idle)
 		err := d.Process(ctx, cmd)
 		return cmd.Val(), err
@@ -294,7 +296,7 @@ func (d *db) entry(ctx context.Context, user, id string, idle time.Duration) *re
 // leave removes sessions that have ended from a user's index.
 func (d *db) leave(ctx context.Context, user string, ids ...string) error {
 	args := appendStrings([]any{"zrem", d.indexKey(user)}, ids)
-	_, err := script.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
+	_, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, d.Process(ctx, redis.NewIntCmd(ctx, args...))
 	})
 	return err
@@ -302,7 +304,7 @@ func (d *db) leave(ctx context.Context, user string, ids ...string) error {
 
 // entries returns the IDs in a user's index. Some of their sessions may have ended.
 func (d *db) entries(ctx context.Context, user string) ([]string, error) {
-	return script.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
+	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
 		cmd := redis.NewStringSliceCmd(ctx, "zrange", d.indexKey(user), 0, -1)
 		err := d.Process(ctx, cmd)
 		return cmd.Val(), err

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redispatterns/redispatterns"
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A Store keeps sessions with data of type T. It is safe for concurrent use.
@@ -92,7 +92,7 @@ func (s *Store[T]) create(ctx context.Context, data T, t times, remember bool) (
 			sess.CreatedAt, sess.LastSeen, sess.ExpiresAt = created, sent, sent.Add(min(t.idle, t.lifetime))
 			return sess, nil
 		}
-		if !script.IsUnknown(err) || time.Since(began)+pause > s.opts.Timeout || !script.Sleep(ctx, pause) {
+		if !rediscall.IsUnknown(err) || time.Since(began)+pause > s.opts.Timeout || !rediscall.Sleep(ctx, pause) {
 			return nil, err
 		}
 	}

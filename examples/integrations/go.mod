@@ -13,7 +13,7 @@ require (
 	github.com/labstack/echo/v4 v4.16.6
 	github.com/ncruces/go-sqlite3 v0.32.0
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redis/go-redis/v9 v9.23.0
+	github.com/redis/go-redis/v9 v9.24.1
 	github.com/redispatterns/redispatterns v0.0.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel v1.48.0

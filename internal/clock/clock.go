@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/script"
 )
 
@@ -27,7 +28,7 @@ var timeScript = script.New("return redis.call('TIME') -- KEYS[1] selects the se
 
 // A Clock estimates the time of the Redis servers behind a client. It is safe for concurrent use.
 type Clock struct {
-	client *script.Client
+	client *rediscall.Client
 
 	mu      sync.Mutex
 	current estimate
@@ -50,7 +51,7 @@ func (e estimate) isValid(now time.Time) bool {
 func (e estimate) at(local time.Time) time.Time { return e.server.Add(local.Sub(e.local)) }
 
 // New returns a Clock. It does not contact Redis.
-func New(client *script.Client) *Clock { return &Clock{client: client} }
+func New(client *rediscall.Client) *Clock { return &Clock{client: client} }
 
 // Estimate returns the estimated time of Redis without asking it. It reports false if there is no
 // estimate. If there is one, Now returns no error.

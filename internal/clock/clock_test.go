@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/clock"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/redistest"
-	"github.com/redispatterns/redispatterns/internal/script"
 )
 
 func TestMain(m *testing.M) { redistest.Main(m) }
@@ -20,7 +20,7 @@ func TestNow(t *testing.T) {
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		ctx, redisClient := context.Background(), s.Client(t)
 		trips := redistest.Count(redisClient)
-		client, err := script.NewClient(redisClient, time.Second)
+		client, err := rediscall.NewClient(redisClient, time.Second)
 		require.NoError(t, err)
 		c, ahead := clock.New(client), time.Hour
 		s.Mini.SetError("LOADING")
@@ -71,7 +71,7 @@ func TestSlowReplies(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		redisClient := &slow{Client: s.Client(t)}
-		client, err := script.NewClient(redisClient, time.Second)
+		client, err := rediscall.NewClient(redisClient, time.Second)
 		require.NoError(t, err)
 		_, err = clock.New(client).Now(context.Background(), "k") // loads the script
 		require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestSlowReplies(t *testing.T) {
 func TestNowOnRealRedis(t *testing.T) {
 	t.Parallel()
 	s := redistest.Real(t)
-	client, err := script.NewClient(s.Client(t), time.Second)
+	client, err := rediscall.NewClient(s.Client(t), time.Second)
 	require.NoError(t, err)
 	before, began := s.Now(t), time.Now()
 	now, err := clock.New(client).Now(context.Background(), "k")

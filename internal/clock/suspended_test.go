@@ -7,15 +7,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/redistest"
-	"github.com/redispatterns/redispatterns/internal/script"
 )
 
 // The machine was suspended for two hours. The old estimate would be two hours late.
 func TestNowAfterSuspension(t *testing.T) {
 	t.Parallel()
 	s := redistest.Mini(t)
-	client, err := script.NewClient(s.Client(t), time.Second)
+	client, err := rediscall.NewClient(s.Client(t), time.Second)
 	require.NoError(t, err)
 	c := New(client)
 	_, err = c.Now(context.Background(), "k")

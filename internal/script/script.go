@@ -1,5 +1,4 @@
-// Package script is how the packages of this module talk to Redis. It runs Lua scripts with typed
-// replies, ends every call in time, and repeats a command only if that does no harm.
+// Package script runs Lua scripts with typed replies, and sends their source if Redis lacks it.
 package script
 
 import (
@@ -10,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A Script is Lua source code that Redis caches. It is safe for concurrent use.
@@ -28,7 +29,7 @@ func New(parts ...string) *Script {
 }
 
 // NoRetry returns a copy of s that is not repeated if it may have been executed. In that case
-// IsUnknown reports true for the error.
+// rediscall.IsUnknown reports true for the error.
 func (s *Script) NoRetry() *Script { return &Script{source: s.source, sha: s.sha} }
 
 // Keys are the keys of a script. They are boxed, so that a caller can build them once.
@@ -38,7 +39,7 @@ type Keys []any
 const AnyLength = -1
 
 // Int runs the script and returns the integer it returns.
-func (s *Script) Int(ctx context.Context, c *Client, keys Keys, args ...any) (int64, error) {
+func (s *Script) Int(ctx context.Context, c *rediscall.Client, keys Keys, args ...any) (int64, error) {
 	cmd, err := run(ctx, c, s, redis.NewIntCmd, keys, args)
 	if err != nil {
 		return 0, err
@@ -47,7 +48,7 @@ func (s *Script) Int(ctx context.Context, c *Client, keys Keys, args ...any) (in
 }
 
 // Ints runs the script and returns the n integers it returns.
-func (s *Script) Ints(ctx context.Context, c *Client, n int, keys Keys, args ...any) ([]int64, error) {
+func (s *Script) Ints(ctx context.Context, c *rediscall.Client, n int, keys Keys, args ...any) ([]int64, error) {
 	cmd, err := run(ctx, c, s, redis.NewIntSliceCmd, keys, args)
 	if err != nil {
 		return nil, err
@@ -57,7 +58,7 @@ func (s *Script) Ints(ctx context.Context, c *Client, n int, keys Keys, args ...
 
 // Strings runs the script and returns the n strings it returns. An integer becomes its decimal text,
 // and a nil the empty string.
-func (s *Script) Strings(ctx context.Context, c *Client, n int, keys Keys, args ...any) ([]string, error) {
+func (s *Script) Strings(ctx context.Context, c *rediscall.Client, n int, keys Keys, args ...any) ([]string, error) {
 	cmd, err := run(ctx, c, s, redis.NewStringSliceCmd, keys, args)
 	if err != nil {
 		return nil, err
@@ -81,21 +82,25 @@ func (s *Script) Args(keys Keys, args ...any) []any {
 }
 
 func run[C redis.Cmder](
-	ctx context.Context, c *Client, s *Script, newCmd func(context.Context, ...any) C, keys Keys, args []any,
+	ctx context.Context, c *rediscall.Client, s *Script, newCmd func(context.Context, ...any) C, keys Keys, args []any,
 ) (C, error) {
 	all, key := s.Args(keys, args...), ""
 	if len(keys) > 0 {
 		key = keys[0].(string)
 	}
-	return call(ctx, c, key, s.repeatable, func(ctx context.Context) (C, error) {
+	attempt := func(ctx context.Context) (C, error) {
 		cmd := newCmd(ctx, all...)
-		err := c.send(ctx, cmd)
+		err := c.Process(ctx, cmd)
 		if err != nil && redis.HasErrorPrefix(err, "NOSCRIPT") {
 			all[0], all[1] = "eval", s.source
 			cmd = newCmd(ctx, all...)
-			err = c.send(ctx, cmd)
+			err = c.Process(ctx, cmd)
 			all[0], all[1] = "evalsha", s.sha
 		}
 		return cmd, err
-	})
+	}
+	if s.repeatable {
+		return rediscall.Repeat(ctx, c, key, attempt)
+	}
+	return rediscall.RepeatUnexecuted(ctx, c, key, attempt)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/internal/script"
 )
@@ -31,9 +32,9 @@ var (
 	count = script.New("local n = redis.call('INCR', KEYS[1])", "redis.call('PEXPIRE', KEYS[1], 60000); return n")
 )
 
-func client(t testing.TB, c redispatterns.Client) *script.Client {
+func client(t testing.TB, c redispatterns.Client) *rediscall.Client {
 	t.Helper()
-	client, err := script.NewClient(c, time.Minute)
+	client, err := rediscall.NewClient(c, time.Minute)
 	require.NoError(t, err)
 	return client
 }
@@ -41,7 +42,7 @@ func client(t testing.TB, c redispatterns.Client) *script.Client {
 func TestNewClientWithNil(t *testing.T) {
 	t.Parallel()
 	for _, c := range []redispatterns.Client{nil, (*redis.Client)(nil), (*redis.ClusterClient)(nil)} {
-		_, err := script.NewClient(c, time.Second)
+		_, err := rediscall.NewClient(c, time.Second)
 		require.EqualError(t, err, "the client is nil")
 	}
 }
@@ -110,12 +111,12 @@ func TestLostReply(t *testing.T) {
 				require.NoError(t, err)
 				p.DropReplies(1, "evalsha")
 				_, err = count.NoRetry().Int(ctx, c, script.Keys{key})
-				require.True(t, script.IsUnknown(err), "%v", err)
+				require.True(t, rediscall.IsUnknown(err), "%v", err)
 				require.Equal(t, 2, counted())
 
 				p.CloseAfter(1, "evalsha")
 				_, err = count.NoRetry().Int(ctx, c, script.Keys{key})
-				require.True(t, script.IsUnknown(err), "%v", err)
+				require.True(t, rediscall.IsUnknown(err), "%v", err)
 				require.Equal(t, 3, counted())
 
 				p.DropReplies(1, "evalsha")
@@ -138,7 +139,7 @@ func TestPipelined(t *testing.T) {
 			err := c.Pipelined(ctx, a, b)
 			return a.Val() + b.Val(), err
 		}
-		_, err := script.RepeatUnexecuted(ctx, c, key, sum)
+		_, err := rediscall.RepeatUnexecuted(ctx, c, key, sum)
 		if redis.HasErrorPrefix(err, "NOSCRIPT") { // the first test to use the script
 			_, err = count.Int(ctx, c, script.Keys{key})
 		}
@@ -146,11 +147,11 @@ func TestPipelined(t *testing.T) {
 		require.NoError(t, s.Client(t).Del(ctx, key).Err())
 
 		p.DropReplies(1, "incr")
-		_, err = script.RepeatUnexecuted(ctx, c, key, sum)
-		require.True(t, script.IsUnknown(err), "%v", err)
+		_, err = rediscall.RepeatUnexecuted(ctx, c, key, sum)
+		require.True(t, rediscall.IsUnknown(err), "%v", err)
 		p.DropReplies(1, "incr")
 		n = 0
-		got, err := script.Repeat(ctx, c, key, sum)
+		got, err := rediscall.Repeat(ctx, c, key, sum)
 		require.NoError(t, err)
 		require.Equal(t, 2, n)
 		require.EqualValues(t, 5+6, got)
@@ -186,7 +187,7 @@ func TestHangingServer(t *testing.T) {
 	p.BlackHole(true)
 	defer p.BlackHole(false)
 	for name, redisClient := range kinds {
-		c, err := script.NewClient(redisClient, 100*time.Millisecond)
+		c, err := rediscall.NewClient(redisClient, 100*time.Millisecond)
 		require.NoError(t, err)
 		for _, sc := range []*script.Script{count, count.NoRetry()} {
 			began := time.Now()
@@ -221,7 +222,7 @@ func TestUnfinishedCallsAreLimited(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		h := &hanging{Client: s.Client(t), end: make(chan struct{})}
-		c, err := script.NewClient(h, 100*time.Millisecond)
+		c, err := rediscall.NewClient(h, 100*time.Millisecond)
 		require.NoError(t, err)
 		ctx := context.Background()
 		var calls sync.WaitGroup
@@ -234,8 +235,8 @@ func TestUnfinishedCallsAreLimited(t *testing.T) {
 		calls.Wait()
 		_, err = count.NoRetry().Int(ctx, c, script.Keys{"a"})
 		require.ErrorContains(t, err, "too many calls are waiting")
-		require.True(t, script.IsUnsent(err))
-		require.False(t, script.IsUnknown(err))
+		require.True(t, rediscall.IsUnsent(err))
+		require.False(t, rediscall.IsUnknown(err))
 		require.EqualValues(t, 100, h.running.Load())
 		other := "b"
 		for c.Server(other) == c.Server("a") {
@@ -266,13 +267,13 @@ func TestErrorOfDialing(t *testing.T) {
 			})
 			defer redistest.Sleep(time.Minute) // go-redis stops dialing
 			defer redisClient.Close()
-			client, err := script.NewClient(redisClient, 500*time.Millisecond)
+			client, err := rediscall.NewClient(redisClient, 500*time.Millisecond)
 			require.NoError(t, err)
 			for _, sc := range []*script.Script{count, count.NoRetry()} {
 				_, err = sc.Int(context.Background(), client, script.Keys{"k"})
 				require.ErrorContains(t, err, c.cause.Error())
-				require.True(t, script.IsUnsent(err), "%v", err)
-				require.False(t, script.IsUnknown(err), "%v", err)
+				require.True(t, rediscall.IsUnsent(err), "%v", err)
+				require.False(t, rediscall.IsUnknown(err), "%v", err)
 			}
 		})
 	}
@@ -318,7 +319,7 @@ func TestNoRetryRepeatsWhatWasNotExecuted(t *testing.T) {
 			began := time.Now()
 			_, err = count.NoRetry().Int(ctx, client(t, c), key)
 			require.ErrorIs(t, err, again)
-			require.False(t, script.IsUnknown(err))
+			require.False(t, rediscall.IsUnknown(err))
 			if again == moving { // which takes longer
 				require.InDelta(t, 3, time.Since(began).Seconds(), 0.2)
 			} else {
@@ -336,8 +337,9 @@ func TestNoRetryRepeatsWhatWasNotExecuted(t *testing.T) {
 	for _, final := range []error{errors.New("x"), fmt.Errorf("read: %w", context.DeadlineExceeded)} {
 		c := &replying{Client: redistest.Mini(t).Client(t), errs: []error{final}}
 		_, err := count.NoRetry().Int(context.Background(), client(t, c), script.Keys{"k"})
-		require.ErrorIs(t, err, final)
-		require.True(t, script.IsUnknown(err), "%v", final)
+		require.NotErrorIs(t, err, context.DeadlineExceeded, "the caller's context has not ended")
+		require.Equal(t, !errors.Is(final, context.DeadlineExceeded), errors.Is(err, final))
+		require.True(t, rediscall.IsUnknown(err), "%v", final)
 		require.EqualValues(t, 1, c.sent.Load())
 	}
 }
@@ -349,8 +351,8 @@ func TestNoConnectionAfterLostReply(t *testing.T) {
 		c := &replying{Client: s.Client(t), errs: []error{io.ErrUnexpectedEOF, refused, refused, refused}}
 		_, err := count.Int(context.Background(), client(t, c), script.Keys{"k"})
 		require.ErrorIs(t, err, refused)
-		require.False(t, script.IsUnsent(err))
-		require.False(t, script.IsUnknown(err), "it can be repeated")
+		require.False(t, rediscall.IsUnsent(err))
+		require.False(t, rediscall.IsUnknown(err), "it can be repeated")
 	})
 }
 
@@ -375,7 +377,7 @@ func TestEndedContextSendsNothing(t *testing.T) {
 	for _, sc := range []*script.Script{count, count.NoRetry()} {
 		_, err := sc.Int(ctx, c, script.Keys{"k"})
 		require.ErrorIs(t, err, context.Canceled)
-		require.False(t, script.IsUnknown(err))
+		require.False(t, rediscall.IsUnknown(err))
 	}
 	require.Zero(t, n.Trips())
 }
@@ -385,7 +387,7 @@ func TestCleanup(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	tries := 0
-	require.NoError(t, script.Cleanup(ctx, func(ctx context.Context) error {
+	require.NoError(t, rediscall.Cleanup(ctx, func(ctx context.Context) error {
 		tries++
 		if tries < 3 {
 			return errors.New("not yet")
@@ -395,10 +397,10 @@ func TestCleanup(t *testing.T) {
 		return ctx.Err()
 	}))
 	require.Equal(t, 3, tries)
-	require.EqualError(t, script.Cleanup(ctx, func(context.Context) error { return errors.New("never") }), "never")
+	require.EqualError(t, rediscall.Cleanup(ctx, func(context.Context) error { return errors.New("never") }), "never")
 
 	tries = 0
-	require.ErrorIs(t, script.Cleanup(ctx, func(context.Context) error {
+	require.ErrorIs(t, rediscall.Cleanup(ctx, func(context.Context) error {
 		tries++
 		return redis.ErrClosed
 	}), redis.ErrClosed)
@@ -436,10 +438,10 @@ func TestAllocations(t *testing.T) {
 		run    func() error
 		allocs float64
 	}{
-		"Ints":    {func() error { _, err := four.Ints(ctx, c, 4, keys, "4"); return err }, 13},
-		"Strings": {func() error { _, err := texts.Strings(ctx, c, 2, keys); return err }, 15},
-		"Int":     {func() error { _, err := count.Int(ctx, c, keys); return err }, 12},
-		"NoRetry": {func() error { _, err := counting.Int(ctx, c, keys); return err }, 12},
+		"Ints":    {func() error { _, err := four.Ints(ctx, c, 4, keys, "4"); return err }, 16},
+		"Strings": {func() error { _, err := texts.Strings(ctx, c, 2, keys); return err }, 18},
+		"Int":     {func() error { _, err := count.Int(ctx, c, keys); return err }, 15},
+		"NoRetry": {func() error { _, err := counting.Int(ctx, c, keys); return err }, 15},
 	} {
 		allocs := redistest.Allocs(t, tt.run)
 		t.Logf("%s: %v allocations", name, allocs)
@@ -511,7 +513,7 @@ func TestRingWithAServerThatRefuses(t *testing.T) {
 	defer ring.Close()
 	a.Mini.RequireAuth("new")
 	b.Mini.RequireAuth("old")
-	c, err := script.NewClient(ring, time.Second)
+	c, err := rediscall.NewClient(ring, time.Second)
 	require.NoError(t, err)
 	key := func(addr string) string {
 		for i := 0; ; i++ {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
@@ -203,7 +203,7 @@ func (b *Leaderboard) countBetter(ctx context.Context, s shard, score float64) *
 
 // pipeline sends commands in one round trip. They may be repeated. A nil reply is not an error.
 func pipeline[C redis.Cmder](ctx context.Context, b *Leaderboard, commands func(context.Context) []C) ([]C, error) {
-	return script.Repeat(ctx, b.client, b.key, func(ctx context.Context) ([]C, error) {
+	return rediscall.Repeat(ctx, b.client, b.key, func(ctx context.Context) ([]C, error) {
 		typed := commands(ctx)
 		cmds := make([]redis.Cmder, len(typed))
 		for i, cmd := range typed {

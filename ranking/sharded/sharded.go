@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
-	"github.com/redispatterns/redispatterns/internal/script"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
@@ -31,7 +31,7 @@ type Options struct {
 // ranking.Competition. Its methods work like those of ranking.Leaderboard. It is safe for
 // concurrent use.
 type Leaderboard struct {
-	client  *script.Client
+	client  *rediscall.Client
 	key     string // for errors
 	options Options
 	shards  []shard
@@ -67,7 +67,7 @@ func newLeaderboard(client redispatterns.Client, name string, shards int, opts *
 	if strings.ContainsAny(o.Prefix, "{}") {
 		return nil, fmt.Errorf("Options.Prefix is %q, must not contain braces: each shard has a tag of its own", o.Prefix)
 	}
-	c, err := script.NewClient(client, timeout)
+	c, err := rediscall.NewClient(client, timeout)
 	if err != nil {
 		return nil, err
 	}

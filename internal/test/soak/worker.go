@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns"
-	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 const (
@@ -178,7 +178,7 @@ func isNetwork(err error) bool {
 		}
 	}
 	var timeout net.Error
-	return script.IsUnknown(err) || script.IsUnsent(err) ||
+	return rediscall.IsUnknown(err) || rediscall.IsUnsent(err) ||
 		errors.As(err, &timeout) && timeout.Timeout() || redis.IsReadOnlyError(err) || redis.IsLoadingError(err) ||
 		redis.IsMasterDownError(err) || redis.HasErrorPrefix(err, "UNBLOCKED")
 }

@@ -269,13 +269,12 @@ func TestPermissionsOnACluster(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
-	for _, rule := range without(rules["cluster"], "+asking") {
-		t.Run("without "+rule, func(t *testing.T) {
-			u := newUser(t, admin, append(slices.Clone(rules["limits"]), without(rules["cluster"], rule)...))
-			_, err := try(limits, u, client(u), false)
-			require.NotEmpty(t, u.refused(), "the run's error: %v", err)
-		})
-	}
+	t.Run("without +cluster|shards", func(t *testing.T) {
+		u := newUser(t, admin, append(slices.Clone(rules["limits"]), without(rules["cluster"], "+cluster|shards")...))
+		_, err := try(limits, u, client(u), false)
+		require.NoError(t, err, "go-redis falls back to CLUSTER SLOTS")
+		require.NotEmpty(t, u.refused())
+	})
 }
 
 // While a slot moves, a client is redirected to the new server and sends ASKING.

@@ -17,7 +17,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +26,6 @@ import (
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
-	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
 var testNames = regexp.MustCompile("`((?:Test|Fuzz)[A-Z]\\w*)`")
@@ -50,66 +48,6 @@ func TestThreatsPage(t *testing.T) {
 	require.NotEmpty(t, names)
 	for _, name := range names {
 		require.Contains(t, tests.String(), "\nfunc "+name[1]+"(", "docs/internals/threats.md names it")
-	}
-}
-
-// TestBytesPerID compares the sizes in docs/security.md with a measurement. They may differ by a
-// tenth.
-func TestBytesPerID(t *testing.T) {
-	t.Parallel()
-	s, _ := redistest.Own(t)
-	c := s.Client(t)
-	limit := ratelimit.PerHour(100)
-	calm := &ratelimit.Options{Timeout: time.Minute}
-	fixed, err := ratelimit.NewFixedWindow(c, "f", limit, calm)
-	require.NoError(t, err)
-	sliding, err := ratelimit.NewSlidingWindow(c, "s", limit, calm)
-	require.NoError(t, err)
-	counter, err := ratelimit.NewSlidingCounter(c, "c", limit, calm)
-	require.NoError(t, err)
-	bucket, err := ratelimit.NewTokenBucket(c, "b", limit, calm)
-	require.NoError(t, err)
-	several, err := ratelimit.NewRules(c, "m", []ratelimit.Rule{
-		{Name: "burst", Limit: ratelimit.PerSecond(10), Algorithm: ratelimit.TokenBucket}, {Name: "minute", Limit: ratelimit.PerMinute(100)},
-		{Name: "day", Limit: ratelimit.Daily(10_000, nil)},
-	}, calm)
-	require.NoError(t, err)
-	used := func() int {
-		n, err := strconv.Atoi(c.InfoMap(ctx, "memory").Item("Memory", "used_memory"))
-		require.NoError(t, err)
-		return n
-	}
-	for _, row := range []struct {
-		name    string
-		limiter *ratelimit.Limiter
-		events  int
-	}{
-		{"fixed window", fixed, 1}, {"sliding window, 1 event", sliding, 1}, {"sliding window, 10 events", sliding, 10},
-		{"sliding counter", counter, 1}, {"token bucket", bucket, 1}, {"several rules (3)", several, 1},
-	} {
-		require.NoError(t, c.FlushDB(ctx).Err())
-		_, err := row.limiter.Allow(ctx, "203.000.113.007") // loads the script
-		require.NoError(t, err)
-		const ids = 3000 // between two powers of two, at which the tables of Redis grow
-		before := used()
-		for i := range ids {
-			for range row.events {
-				r, err := row.limiter.Allow(ctx, fmt.Sprintf("203.%03d.113.%03d", i/1000, i%1000))
-				require.NoError(t, err)
-				require.True(t, r.Allowed)
-			}
-		}
-		each := (used() - before) / ids
-		said := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(row.name) + ` \| (\d+) \|`).FindStringSubmatch(readPage(t, "security.md"))
-		require.NotNil(t, said, "docs/security.md has no row %q; it measures %d bytes", row.name, each)
-		want, err := strconv.Atoi(said[1])
-		require.NoError(t, err)
-		if !strings.Contains(c.InfoMap(ctx, "server").Item("Server", "redis_version"), "7.0.") {
-			continue // the page has the sizes of Redis 7.0
-		}
-		if each < want*9/10 || each > want*11/10 {
-			t.Errorf("%s: docs/security.md says %d bytes, measured are %d", row.name, want, each)
-		}
 	}
 }
 

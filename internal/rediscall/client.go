@@ -1,4 +1,6 @@
-package script
+// Package rediscall sends commands to Redis. It ends every call in time, retries a command only if
+// that does no harm, and tells whether a failed command may have been executed.
+package rediscall
 
 import (
 	"context"
@@ -11,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // A Client sends commands to Redis and ends every call in time, on every kind of go-redis client.
@@ -20,13 +22,12 @@ import (
 // goroutine of its own, which is slower, and is abandoned if it takes too long.
 type Client struct {
 	// Redis is the client itself, for calls that need no limit, such as Subscribe.
-	Redis redispatterns.Client
+	Redis topology.Client
 
 	timeout    time.Duration
 	endsCalls  bool // at the deadline of their context, but not when it is canceled
-	deadline   atomic.Pointer[deadline]
-	servers    servers
-	unfinished PerServer[atomic.Int32] // number of abandoned calls that still run
+	servers    topology.Servers
+	unfinished topology.PerServer[atomic.Int32] // number of abandoned calls that still run
 }
 
 // maxUnfinished is how many calls to one server may be abandoned and still run. Until one of them ends,
@@ -34,24 +35,15 @@ type Client struct {
 const maxUnfinished = 100
 
 // NewClient returns a Client whose calls take no longer than timeout.
-func NewClient(c redispatterns.Client, timeout time.Duration) (*Client, error) {
+func NewClient(c topology.Client, timeout time.Duration) (*Client, error) {
 	if v := reflect.ValueOf(c); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil, errors.New("the client is nil")
 	}
-	client := &Client{Redis: c, timeout: timeout, servers: newServers(c)}
-	switch c := c.(type) {
-	case interface{ Options() *redis.Options }:
-		client.endsCalls = c.Options().ContextTimeoutEnabled
-	case interface{ Options() *redis.ClusterOptions }:
-		client.endsCalls = c.Options().ContextTimeoutEnabled
-	case interface{ Options() *redis.RingOptions }:
-		client.endsCalls = c.Options().ContextTimeoutEnabled
-	}
-	return client, nil
+	return &Client{Redis: c, timeout: timeout, endsCalls: topology.ObeysDeadlines(c), servers: topology.NewServers(c)}, nil
 }
 
 // Server returns a name for the server that has a key. A server that hangs should only affect its own keys.
-func (c *Client) Server(key string) string { return c.servers.name(key) }
+func (c *Client) Server(key string) string { return c.servers.Name(key) }
 
 // Repeat runs attempt, and again if it fails for a reason that may pass. The attempt sends commands for
 // the given key by Process or Pipelined. It must be harmless to execute them twice.
@@ -125,17 +117,9 @@ func call[T any](
 		})
 	}
 	if err == nil {
-		c.servers.replied()
+		c.servers.Replied()
 	}
 	return value, c.explain(ctx, err)
-}
-
-// A deadline is a context that several calls share, because making one takes longer than most of what
-// a call does besides.
-type deadline struct {
-	context.Context
-	cancel context.CancelFunc // never called: the context ends by itself
-	until  time.Time          // calls that begin later get a new one
 }
 
 // limit returns ctx with a deadline that is no later than the client's timeout. Only a context that can
@@ -145,32 +129,7 @@ func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc
 	if end, ok := ctx.Deadline(); ok && end.Sub(now) <= c.timeout {
 		return ctx, func() {}
 	}
-	if ctx.Done() != nil {
-		return context.WithTimeout(ctx, c.timeout)
-	}
-	shared := c.deadline.Load()
-	if shared == nil || now.After(shared.until) {
-		shared = &deadline{until: now.Add(c.timeout / 10)}
-		shared.Context, shared.cancel = context.WithDeadline(context.Background(), now.Add(c.timeout))
-		c.deadline.Store(shared)
-	}
-	if ctx == context.Background() {
-		return shared.Context, func() {}
-	}
-	return withValues{shared.Context, ctx}, func() {}
-}
-
-// withValues is a context with the values of another.
-type withValues struct {
-	context.Context
-	values context.Context
-}
-
-func (c withValues) Value(key any) any {
-	if v := c.Context.Value(key); v != nil {
-		return v
-	}
-	return c.values.Value(key)
+	return context.WithTimeout(ctx, c.timeout)
 }
 
 // waitsForConnection is how long an abandoned call has to end by itself, as go-redis does if it still waits
@@ -239,8 +198,10 @@ func (c *Client) explain(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, &notSent) && isContextError(notSent.error):
 		return unsentError{fmt.Errorf("no connection to Redis within %v", c.timeout)}
-	case errors.As(err, &unknown) && isContextError(unknown.error):
+	case errors.As(err, &unknown) && errors.Is(unknown.error, context.DeadlineExceeded):
 		return unknownError{fmt.Errorf("no reply from Redis within %v", c.timeout)}
+	case errors.Is(err, context.DeadlineExceeded) && !IsUnsent(err):
+		return fmt.Errorf("no reply from Redis within %v", c.timeout)
 	case errors.Is(err, os.ErrDeadlineExceeded) && !IsUnsent(err):
 		return fmt.Errorf("no reply from Redis: %w", err)
 	}

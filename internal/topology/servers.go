@@ -1,4 +1,4 @@
-package script
+package topology
 
 import (
 	"context"
@@ -8,14 +8,13 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
 // PerServer has a value of type T for each server. The zero value is ready for use.
 type PerServer[T any] struct{ values sync.Map }
 
-// At returns the value for the server with the given name, as returned by Client.Server. A new server has
+// At returns the value for the server with the given name, as returned by Servers.Name. A new server has
 // the zero value.
 func (p *PerServer[T]) At(server string) *T {
 	value, ok := p.values.Load(server)
@@ -25,40 +24,37 @@ func (p *PerServer[T]) At(server string) *T {
 	return value.(*T)
 }
 
-// servers names the server that has a key.
-type servers struct {
+// Servers names the server that has a key.
+type Servers struct {
 	single bool                                    // there is only one
 	find   func(key string) (*redis.Client, error) // nil if the client cannot tell
 	ready  *atomic.Bool                            // find returns at once, because Redis has replied before
 }
 
-func newServers(c redispatterns.Client) servers {
-	s := servers{ready: new(atomic.Bool)}
+// NewServers returns the Servers of c.
+func NewServers(c Client) Servers {
+	s := Servers{ready: new(atomic.Bool)}
 	switch c := c.(type) {
-	case interface{ Options() *redis.Options }:
+	case single:
 		s.single = true
-	case interface {
-		MasterForKey(context.Context, string) (*redis.Client, error)
-	}:
+	case masterFinder:
 		s.find = func(key string) (*redis.Client, error) { return c.MasterForKey(context.Background(), key) }
-	case interface {
-		GetShardClientForKey(string) (*redis.Client, error)
-	}:
+	case shardFinder:
 		s.find = c.GetShardClientForKey
 	}
 	return s
 }
 
-// replied notes that Redis has replied, so that the map of a cluster is known.
-func (s *servers) replied() {
+// Replied notes that Redis has replied, so that the map of a cluster is known.
+func (s *Servers) Replied() {
 	if s.find != nil && !s.ready.Load() {
 		s.ready.Store(true)
 	}
 }
 
-// name returns the address of the server that has a key. If the client cannot tell, it returns the name of a range of
+// Name returns the address of the server that has a key. If the client cannot tell, it returns the name of a range of
 // slots, which are mostly on one server.
-func (s *servers) name(key string) string {
+func (s *Servers) Name(key string) string {
 	if s.single {
 		return ""
 	}
