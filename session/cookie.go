@@ -25,15 +25,21 @@ type ManagerOptions struct {
 	Insecure bool
 
 	// Bearer also accepts "Authorization: Bearer <token>", for mobile apps. If a
-	// request has both, the header counts and the cookie is ignored.
+	// request has both, the header counts and the cookie is ignored. Rejected requests
+	// get a WWW-Authenticate header (RFC 6750).
 	Bearer bool
 
-	// OnMissing responds to a request that Require rejects. The default is status 401.
+	// OnMissing responds if RequireUser, RequireFunc or Require finds no session that it
+	// accepts. The default is status 401.
 	OnMissing func(http.ResponseWriter, *http.Request)
 
-	// OnError responds to a request if Require cannot load its session. The default is
-	// status 503.
+	// OnError responds if one of them cannot load the session. The default logs the error
+	// with log/slog, at most every 10 seconds, and responds with status 503.
 	OnError func(http.ResponseWriter, *http.Request, error)
+
+	// OnForbidden responds if the function of RequireFunc returns false. The default is
+	// status 403.
+	OnForbidden func(http.ResponseWriter, *http.Request)
 }
 
 // withDefaults returns a copy of o, which may be nil, with its zero fields set.
@@ -58,8 +64,8 @@ func (o *ManagerOptions) withDefaults() ManagerOptions {
 	if opts.OnMissing == nil {
 		opts.OnMissing = func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusUnauthorized) }
 	}
-	if opts.OnError == nil {
-		opts.OnError = func(w http.ResponseWriter, _ *http.Request, _ error) { respond(w, http.StatusServiceUnavailable) }
+	if opts.OnForbidden == nil {
+		opts.OnForbidden = func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusForbidden) }
 	}
 	return opts
 }
@@ -95,13 +101,19 @@ func (o *ManagerOptions) cookie() (http.Cookie, error) {
 	return c, nil
 }
 
-func (m *Manager[T]) setCookie(w http.ResponseWriter, sess *Session[T]) {
+// Cookie returns the cookie that presents sess to this Manager. A handler test logs in by
+// adding it to its request. If sess has no Token, the cookie is empty and opens no session.
+func (m *Manager[T]) Cookie(sess *Session[T]) *http.Cookie {
 	c := m.cookie
 	c.Value = sess.Token()
-	if sess.own.hash[fieldRemember] != "" {
+	if c.Value != "" && sess.own.hash[fieldRemember] != "" {
 		c.MaxAge = int(maxCookieAge.Seconds())
 	}
-	replaceCookie(w.Header(), &c)
+	return &c
+}
+
+func (m *Manager[T]) setCookie(w http.ResponseWriter, sess *Session[T]) {
+	replaceCookie(w.Header(), m.Cookie(sess))
 }
 
 func (m *Manager[T]) clearCookie(w http.ResponseWriter) {

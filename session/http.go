@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/logging"
 )
 
 // A Manager connects a Store to HTTP cookies. It is safe for concurrent use.
@@ -18,6 +20,7 @@ type Manager[T any] struct {
 	store  *Store[T]
 	opts   ManagerOptions
 	cookie http.Cookie // without a value
+	log    *logging.Throttle
 }
 
 // NewManager returns a Manager for the sessions of store.
@@ -30,7 +33,11 @@ func NewManager[T any](store *Store[T], opts *ManagerOptions) (*Manager[T], erro
 	if err != nil {
 		return nil, wrap("new manager", "", err)
 	}
-	return &Manager[T]{store, o, cookie}, nil
+	m := &Manager[T]{store: store, opts: o, cookie: cookie, log: new(logging.Throttle)}
+	if o.OnError == nil {
+		m.opts.OnError = m.logAndReject
+	}
+	return m, nil
 }
 
 // A visit is the context of a request, with what is known about its session.
@@ -93,24 +100,6 @@ func (m *Manager[T]) Middleware(next http.Handler) http.Handler {
 	})
 }
 
-// Require is like Middleware, but rejects requests without a session, by default with
-// status 401.
-func (m *Manager[T]) Require(next http.Handler) http.Handler {
-	return m.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if h := w.Header(); h.Get("Cache-Control") == "" {
-			h.Set("Cache-Control", "private") // many CDNs ignore Vary
-		}
-		switch _, err := m.Get(r.Context()); {
-		case err == nil:
-			next.ServeHTTP(w, r)
-		case errors.Is(err, ErrNotFound):
-			m.opts.OnMissing(w, r)
-		default:
-			m.opts.OnError(w, r, err)
-		}
-	}))
-}
-
 // Get returns the session of the current request. All calls in a request return the
 // same one.
 func (m *Manager[T]) Get(ctx context.Context) (*Session[T], error) {
@@ -165,9 +154,8 @@ const maxTokens = 4
 // tokens returns the tokens of a request. There can be several, because browsers send all cookies
 // of a name whose path and domain match.
 func (m *Manager[T]) tokens(r *http.Request) []string {
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if m.opts.Bearer && strings.EqualFold(scheme, "Bearer") {
-		return []string{strings.TrimSpace(token)}
+	if token, ok := bearerToken(r); ok && m.opts.Bearer {
+		return []string{token}
 	}
 	var tokens []string
 	for _, c := range r.CookiesNamed(m.opts.Cookie) {
@@ -176,6 +164,11 @@ func (m *Manager[T]) tokens(r *http.Request) []string {
 		}
 	}
 	return tokens
+}
+
+func bearerToken(r *http.Request) (token string, ok bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.TrimSpace(token), strings.EqualFold(scheme, "Bearer")
 }
 
 // Start begins a session and sets its cookie: the login. The previous session of the
