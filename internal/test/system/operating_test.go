@@ -76,12 +76,12 @@ var shell = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 // something.
 func TestOperatingCommands(t *testing.T) {
 	t.Parallel()
+	s, _ := redistest.Own(t, "--slowlog-log-slower-than", "0") // skips where there is only REDIS_ADDR
 	cli, err := exec.LookPath("redis-cli")
 	if err != nil && os.Getenv("CI") != "true" {
 		t.Skip("redis-cli is not on PATH")
 	}
 	require.NoError(t, err)
-	s, _ := redistest.Own(t, "--slowlog-log-slower-than", "0")
 	c := s.Client(t)
 	env := fill(t, c)
 	require.Error(t, c.Do(ctx, "auth", "nobody", "x").Err()) // for ACL LOG
