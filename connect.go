@@ -1,0 +1,181 @@
+package redispatterns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/topology"
+)
+
+// connectTimeout leaves a margin within the five seconds that Connect promises.
+const connectTimeout = 4 * time.Second
+
+// Connect returns a go-redis client with the settings that the packages of this module rely on. The
+// caller closes it. The URL has one of these forms:
+//
+//	localhost:6379
+//	redis://user:password@host:6379/0     one server, or any node of a Cluster
+//	rediss://user:password@host:6380      the same with TLS
+//	redis://node1:6379?addr=node2:6379    several nodes of a Cluster
+//	redis://sentinel1:26379?addr=sentinel2:26379&master_name=mymaster&password=secret
+//	unix:///run/redis.sock
+//
+// The result is a [*redis.Client], or a [*redis.ClusterClient] for a Cluster. It has
+// ContextTimeoutEnabled, DialerRetries 1, PipelinePoolSize -1, a ConnMaxIdleTime of 30 seconds and a
+// ConnMaxLifetime of 45 seconds with a jitter of 10. Parameters in the URL override these settings;
+// see [redis.ParseURL], [redis.ParseClusterURL] and [redis.ParseFailoverURL].
+//
+// Connect fails within five seconds if the server is unreachable, rejects the credentials, is a
+// replica or is older than Redis 7. The error names the cause and the cure, and never the password.
+// The context applies only to connecting.
+func Connect(ctx context.Context, url string) (redis.UniversalClient, error) {
+	target, err := parseTarget(url)
+	if err != nil {
+		return nil, fmt.Errorf("redispatterns: connect: %w", err)
+	}
+	client, err := target.connectInTime(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("redispatterns: connect to %s: %w", target.address(), target.diagnose(ctx, err))
+	}
+	return client, nil
+}
+
+// connectInTime connects in a goroutine, because go-redis ignores cancellation while it waits for a
+// reply, and the URL can make it ignore deadlines too.
+func (t target) connectInTime(ctx context.Context) (redis.UniversalClient, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	type result struct {
+		client redis.UniversalClient
+		err    error
+	}
+	results := make(chan result)
+	go func() {
+		client, err := t.connect(ctx)
+		select {
+		case results <- result{client, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = client.Close()
+			}
+		}
+	}()
+	select {
+	case r := <-results:
+		return r.client, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (t target) connect(ctx context.Context) (redis.UniversalClient, error) {
+	switch {
+	case t.sentinel != nil:
+		return connectSentinel(ctx, t.sentinel)
+	case t.single == nil:
+		seed, err := findSeed(ctx, t.cluster)
+		if err != nil {
+			return nil, err
+		}
+		return connectCluster(ctx, t.cluster, seed)
+	}
+	client := redis.NewClient(t.single)
+	server, err := greet(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	if server.Mode != topology.ModeCluster {
+		return client, nil
+	}
+	_ = client.Close()
+	if t.cluster == nil {
+		return nil, fmt.Errorf("the server is a Cluster node: %w", t.clusterErr)
+	}
+	return connectCluster(ctx, t.cluster, t.single.Addr)
+}
+
+func connectSentinel(ctx context.Context, options *redis.FailoverOptions) (redis.UniversalClient, error) {
+	toMaster := *options
+	toMaster.RouteByLatency, toMaster.RouteRandomly = false, false // NewFailoverClient panics on them
+	client := redis.NewFailoverClient(&toMaster)
+	if _, err := greet(ctx, client); err != nil {
+		return nil, err
+	}
+	if options.RouteByLatency || options.RouteRandomly {
+		_ = client.Close()
+		return redis.NewFailoverClusterClient(options), nil
+	}
+	return client, nil
+}
+
+// findSeed returns the first of the configured nodes that replies, so that one dead node does not
+// keep a process from starting.
+func findSeed(ctx context.Context, options *redis.ClusterOptions) (addr string, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		addr string
+		err  error
+	}
+	results := make(chan result, len(options.Addrs))
+	for _, addr := range options.Addrs {
+		node := redis.NewClient(&redis.Options{
+			Addr: addr, TLSConfig: options.TLSConfig, Protocol: options.Protocol,
+			Username: options.Username, Password: options.Password, AuthEmptyPassword: options.AuthEmptyPassword,
+			DialTimeout: options.DialTimeout, DialerRetries: options.DialerRetries, DisableIdentity: true,
+		})
+		go func() {
+			defer node.Close()
+			server, err := greet(ctx, node)
+			if err == nil && server.Mode == topology.ModeStandalone {
+				err = errors.New("the server is not a Cluster node; remove addr and other Cluster parameters from the URL")
+			}
+			results <- result{addr, err}
+		}()
+	}
+	for range options.Addrs {
+		r := <-results
+		if r.err == nil {
+			return r.addr, nil
+		}
+		if err == nil || isUnreachable(err) { // a node that replied knows the better reason
+			err = r.err
+		}
+	}
+	return "", err
+}
+
+// connectCluster returns a client that has read the slot map. The node at seed is known to be alive.
+func connectCluster(ctx context.Context, options *redis.ClusterOptions, seed string) (redis.UniversalClient, error) {
+	client := redis.NewClusterClient(options)
+	if err := topology.LoadSlotMap(ctx, client, seed); err != nil {
+		_ = client.Close()
+		return nil, fmt.Errorf("read the slot map of the Cluster: %w", err)
+	}
+	return client, nil
+}
+
+// greet identifies the server of client. It closes client if the server is unreachable or unsuitable.
+func greet(ctx context.Context, client *redis.Client) (topology.Identity, error) {
+	stop := context.AfterFunc(ctx, func() { _ = client.Close() }) // interrupts a read
+	server, err := topology.Identify(ctx, client)
+	switch {
+	case !stop():
+		err = ctx.Err()
+	case err != nil:
+	case server.Mode == topology.ModeSentinel:
+		err = errors.New("the server is a Sentinel; add ?master_name=NAME to the URL")
+	case server.TooOld():
+		err = fmt.Errorf("the server has version %s; upgrade to Redis 7.0, Valkey 7.2 or newer", server.Version)
+	case server.Replica && server.Mode != topology.ModeCluster:
+		err = errors.New("the server is a read-only replica; use the address of the primary")
+	}
+	if err != nil {
+		_ = client.Close()
+	}
+	return server, err
+}

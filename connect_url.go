@@ -1,0 +1,126 @@
+package redispatterns
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// A target is a parsed URL. Most URLs suit both one server and a Cluster, and the server's reply
+// decides. Options that the URL does not suit are nil.
+type target struct {
+	sentinel   *redis.FailoverOptions
+	single     *redis.Options
+	cluster    *redis.ClusterOptions
+	clusterErr error // why cluster is nil
+}
+
+// errMalformedURL replaces the errors of parsers where they could quote a part of the password.
+var errMalformedURL = errors.New("the URL is invalid; write redis://user:password@host:port, " +
+	"check its parameters, and percent-encode special characters in the password")
+
+func parseTarget(raw string) (target, error) {
+	u, query, err := parseURL(raw)
+	if err != nil {
+		return target{}, err
+	}
+	// An unescaped ? or & in a password turns the rest of it into parameters.
+	secretInQuery := query.Has("password") || strings.Contains(u.RawQuery, "@")
+	addDefaults(query)
+	u.RawQuery = query.Encode()
+
+	var t target
+	if query.Has("master_name") {
+		if query.Get("master_name") == "" {
+			return target{}, errors.New("master_name in the URL is empty; set it to the name that Sentinel monitors")
+		}
+		t.sentinel, err = redis.ParseFailoverURL(u.String())
+	} else {
+		t.single, err = redis.ParseURL(u.String())
+		t.cluster, t.clusterErr = parseClusterURL(*u)
+		if t.cluster != nil || query.Has("addr") {
+			err = t.clusterErr
+		}
+	}
+	switch {
+	case err == nil:
+		return t, nil
+	case secretInQuery:
+		return target{}, errMalformedURL
+	}
+	return target{}, fmt.Errorf("the URL is invalid: %w", err)
+}
+
+func parseURL(raw string) (*url.URL, url.Values, error) {
+	raw = strings.TrimSpace(raw)
+	if raw == "" {
+		return nil, nil, errors.New("the URL is empty; write host:port or redis://user:password@host:port")
+	}
+	if !strings.Contains(raw, "://") {
+		raw = "redis://" + raw
+	}
+	u, err := url.Parse(raw)
+	// An unescaped # or / in a password would make its beginning pass for the address.
+	if err != nil || u.Fragment != "" || (u.Scheme != "unix" && strings.Contains(u.Path, "@")) {
+		return nil, nil, errMalformedURL
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil || strings.ContainsAny(u.Host, ",=") { // such as "host,password=secret"
+		return nil, nil, errMalformedURL
+	}
+	if u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "unix" {
+		return nil, nil, errors.New("the scheme of the URL must be redis, rediss or unix")
+	}
+	return u, query, nil
+}
+
+// parseClusterURL is redis.ParseClusterURL, but does not ignore a database number.
+func parseClusterURL(u url.URL) (*redis.ClusterOptions, error) {
+	if u.Scheme == "unix" {
+		return nil, errors.New("a Cluster needs TCP; use host:port instead of a Unix socket")
+	}
+	query := u.Query()
+	for _, db := range []string{strings.Trim(u.Path, "/"), query.Get("db")} {
+		if db != "" && db != "0" {
+			return nil, errors.New("a Cluster has only database 0; remove the database number from the URL")
+		}
+	}
+	query.Del("db")
+	u.RawQuery = query.Encode()
+	return redis.ParseClusterURL(u.String())
+}
+
+// addDefaults adds the settings of Connect, unless the URL has a value of its own.
+func addDefaults(query url.Values) {
+	setDefault := func(name, value string) {
+		if query.Get(name) == "" {
+			query.Set(name, value)
+		}
+	}
+	for alias, name := range map[string]string{"idle_timeout": "conn_max_idle_time", "max_conn_age": "conn_max_lifetime"} {
+		setDefault(name, query.Get(alias))
+		query.Del(alias)
+	}
+	setDefault("context_timeout_enabled", "true")
+	setDefault("dialer_retries", "1")
+	setDefault("pipeline_pool_size", "-1")
+	setDefault("conn_max_idle_time", "30s")
+	if query.Get("conn_max_lifetime") == "" {
+		setDefault("conn_max_lifetime", "45s")
+		setDefault("conn_max_lifetime_jitter", "10s") // so that a pool does not reconnect all at once
+	}
+}
+
+// address names the target in errors.
+func (t target) address() string {
+	switch {
+	case t.sentinel != nil:
+		return fmt.Sprintf("master %q of Sentinel %s", t.sentinel.MasterName, strings.Join(t.sentinel.SentinelAddrs, ", "))
+	case t.single != nil:
+		return t.single.Addr
+	}
+	return strings.Join(t.cluster.Addrs, ", ")
+}
