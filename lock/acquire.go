@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // acquire acquires the lock. If it is held, acquire either waits or returns ErrNotAcquired.
@@ -61,4 +64,58 @@ func (h *hold) try(wait bool) error {
 		}
 	}
 	return c.take(h.ctx, &h.secret)
+}
+
+// begin makes a lease of a hold that has just acquired the lock.
+func (h *hold) begin() error {
+	if h.ctx.Err() != nil {
+		return endOf(h.ctx)
+	}
+	now := time.Now()
+	if !h.heldAt(now) {
+		return h.ended()
+	}
+	if h.claim.locker.opts.Replicas > 0 {
+		if err := h.replicate(); err != nil {
+			return err
+		}
+		now = time.Now()
+	}
+	h.report(Event{Kind: Acquired, Waited: now.Sub(h.called)})
+	h.mu.Lock()
+	if h.waited { // since is when a poll was sent, up to a second before the lock was free
+		h.since = now
+	}
+	lost := h.reason
+	if lost == nil {
+		h.began = now
+	}
+	h.mu.Unlock()
+	if errors.Is(lost, ErrLost) { // before the acquisition was reported
+		h.report(Event{Kind: Lost, Err: lost})
+	}
+	return nil
+}
+
+// abandon ends a hold that has not acquired the lock, or must not keep it. In the second case, err
+// does not tell what Redis has done, because it may contain the cause of a context.
+func (h *hold) abandon(err error, acquired bool) {
+	h.end(err)
+	h.claim.locker.forget(h)
+	refused := errors.Is(err, ErrNotAcquired)
+	if err != errDone && (acquired || h.waited || !refused && !rediscall.IsUnsent(err)) {
+		h.claim.dismissLater(h.ctx, !refused, &h.secret)
+	}
+}
+
+// notAcquired reports that a call ends without the lock, and returns the error for the caller.
+func (h *hold) notAcquired(err error) error {
+	err = h.claim.failed("acquire", err)
+	switch {
+	case errors.Is(err, ErrNotAcquired):
+		h.report(Event{Kind: NotAcquired, Waited: time.Since(h.called), Err: err})
+	case !errors.Is(err, errDone):
+		h.report(Event{Kind: Failed, Err: err})
+	}
+	return err
 }

@@ -2,11 +2,8 @@ package lock
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
-
-	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A hold is a call that wants a lock, and then the lease it has acquired.
@@ -59,60 +56,6 @@ func (l *Locker) newHold(ctx context.Context, c *claim) (h *hold, contended bool
 		time.AfterFunc(l.tickTime, l.tick)
 	}
 	return h, l.queues[c.key()] != nil
-}
-
-// begin makes a lease of a hold that has just acquired the lock.
-func (h *hold) begin() error {
-	if h.ctx.Err() != nil {
-		return endOf(h.ctx)
-	}
-	now := time.Now()
-	if !h.heldAt(now) {
-		return h.ended()
-	}
-	if h.claim.locker.opts.Replicas > 0 {
-		if err := h.replicate(); err != nil {
-			return err
-		}
-		now = time.Now()
-	}
-	h.report(Event{Kind: Acquired, Waited: now.Sub(h.called)})
-	h.mu.Lock()
-	if h.waited { // since is when a poll was sent, up to a second before the lock was free
-		h.since = now
-	}
-	lost := h.reason
-	if lost == nil {
-		h.began = now
-	}
-	h.mu.Unlock()
-	if errors.Is(lost, ErrLost) { // before the acquisition was reported
-		h.report(Event{Kind: Lost, Err: lost})
-	}
-	return nil
-}
-
-// abandon ends a hold that has not acquired the lock, or must not keep it. In the second case, err
-// does not tell what Redis has done, because it may contain the cause of a context.
-func (h *hold) abandon(err error, acquired bool) {
-	h.end(err)
-	h.claim.locker.forget(h)
-	refused := errors.Is(err, ErrNotAcquired)
-	if err != errDone && (acquired || h.waited || !refused && !rediscall.IsUnsent(err)) {
-		h.claim.dismissLater(h.ctx, !refused, &h.secret)
-	}
-}
-
-// notAcquired reports that a call ends without the lock, and returns the error for the caller.
-func (h *hold) notAcquired(err error) error {
-	err = h.claim.failed("acquire", err)
-	switch {
-	case errors.Is(err, ErrNotAcquired):
-		h.report(Event{Kind: NotAcquired, Waited: time.Since(h.called), Err: err})
-	case !errors.Is(err, errDone):
-		h.report(Event{Kind: Failed, Err: err})
-	}
-	return err
 }
 
 // forget removes a hold that has ended.
@@ -198,106 +141,6 @@ func (h *hold) whyEnded() error {
 		return reason
 	}
 	return ErrLost // it was released
-}
-
-func (h *hold) release(ctx context.Context) error {
-	began := time.Now()
-	h.heldAt(began) // ends it if it has expired
-	h.end(context.Canceled)
-	defer h.claim.locker.forget(h) // not earlier, or a late message could release the lock first
-	h.releasing.Lock()
-	defer h.releasing.Unlock()
-	if lost := h.ended(); errors.Is(lost, ErrLost) {
-		return h.claim.failed("release", lost)
-	}
-	if h.released {
-		return nil
-	}
-	if ctx.Err() != nil {
-		ctx = context.WithoutCancel(ctx)
-	}
-	release := releaseNoRetry
-	if h.unsure {
-		release = releaseScript
-	}
-	held, err := h.claim.release(ctx, release, &h.secret)
-	if rediscall.IsUnknown(err) {
-		// Then it is normal that the lock is not held any more. If the server hangs, the time of this
-		// call is over.
-		h.unsure = true
-		if ctx.Err() == nil && time.Since(began) < h.claim.locker.callTime/2 {
-			held, err = h.claim.release(ctx, releaseScript, &h.secret)
-		}
-	}
-	switch {
-	case err != nil:
-		if ctx.Err() != nil {
-			h.unsure = true
-			h.claim.dismissLater(ctx, false, &h.secret)
-		}
-		err = h.claim.failed("release", err)
-		h.report(Event{Kind: Failed, Err: err})
-		return err
-	case !held && !h.unsure:
-		h.wasLost()
-		return h.claim.failed("release", ErrLost)
-	}
-	h.released = true
-	h.report(Event{Kind: Released})
-	return nil
-}
-
-// wasLost records that Redis did not have the lock any more when the holder ended the lease.
-func (h *hold) wasLost() {
-	h.mu.Lock()
-	h.reason = ErrLost
-	h.mu.Unlock()
-	h.report(Event{Kind: Lost, Err: ErrLost})
-}
-
-func (h *hold) extend(ctx context.Context, ttl time.Duration) error {
-	if !h.held() {
-		return h.claim.failed("extend", h.whyEnded())
-	}
-	sent := time.Now()
-	held, err := h.claim.extend(ctx, &h.secret, ttl)
-	if err == nil {
-		err = h.extended(sent, ttl, held)
-	} else {
-		h.notExtended(err)
-	}
-	if err != nil {
-		return h.claim.failed("extend", err)
-	}
-	return nil
-}
-
-// extended applies the reply to a request that was to make the lease last for ttl.
-func (h *hold) extended(sent time.Time, ttl time.Duration, held bool) error {
-	if !held {
-		if len(h.releasing) == 0 { // otherwise complete finds out itself
-			h.lose("another holder has it, or it was deleted")
-		}
-		return h.whyEnded()
-	}
-	if h.held() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.prolong(sent, ttl)
-		return nil
-	}
-	if errors.Is(h.ended(), ErrLost) { // the request was late, and the lock would remain held
-		h.atExpiry(func() { h.claim.dismissLater(h.ctx, false, &h.secret) })
-	}
-	return h.whyEnded()
-}
-
-// notExtended records why a lease could not be extended. It reports whether the lease still lasts.
-func (h *hold) notExtended(err error) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.failure = err
-	return h.reason == nil
 }
 
 func (h *hold) fence(ctx context.Context) (int64, error) {

@@ -5,10 +5,6 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A Once keeps several processes from doing the same work. It is safe for concurrent
@@ -68,41 +64,4 @@ func (o *Once) claim(id string) (*claim, error) {
 	c := &claim{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1}
 	c.setKeys(o.locker.opts.Prefix, "~once:"+c.name)
 	return c, nil
-}
-
-// complete ends the lease and remembers that the work under it is done.
-func (h *hold) complete(keep time.Duration) {
-	h.releasing.Lock()
-	defer h.releasing.Unlock()
-	defer h.claim.locker.forget(h)
-	ok, err := h.remember(keep)
-	leased := h.end(context.Canceled)
-	switch {
-	case err != nil:
-		h.unsure = true // the reply may have been lost, and then the lock is not held any more
-		h.report(Event{Kind: Failed, Err: h.claim.failed("complete", err)})
-	case ok:
-		h.released = true
-		if leased {
-			h.report(Event{Kind: Released})
-		}
-	case leased:
-		h.wasLost()
-	}
-}
-
-// maxRemember is how long remember tries. If it fails, the work will be done again.
-const maxRemember = 5 * time.Second
-
-// remember stores that the work under the lock is done. It reports false if another holder has the lock.
-// If Redis cannot be reached, it tries again.
-func (h *hold) remember(keep time.Duration) (ok bool, err error) {
-	ctx, closing := context.WithoutCancel(h.ctx), h.claim.locker.closing
-	for began := time.Now(); ; {
-		ok, err = h.claim.done(ctx, &h.secret, keep)
-		hopeless := rediscall.IsReply(err) || errors.Is(err, redis.ErrClosed) || time.Since(began) > maxRemember
-		if err == nil || hopeless || !rediscall.Sleep(closing, retryPause) {
-			return ok, err
-		}
-	}
 }

@@ -189,3 +189,48 @@ func (h *hold) nextTTL(now time.Time) time.Duration {
 	}
 	return ttl
 }
+
+func (h *hold) extend(ctx context.Context, ttl time.Duration) error {
+	if !h.held() {
+		return h.claim.failed("extend", h.whyEnded())
+	}
+	sent := time.Now()
+	held, err := h.claim.extend(ctx, &h.secret, ttl)
+	if err == nil {
+		err = h.extended(sent, ttl, held)
+	} else {
+		h.notExtended(err)
+	}
+	if err != nil {
+		return h.claim.failed("extend", err)
+	}
+	return nil
+}
+
+// extended applies the reply to a request that was to make the lease last for ttl.
+func (h *hold) extended(sent time.Time, ttl time.Duration, held bool) error {
+	if !held {
+		if len(h.releasing) == 0 { // otherwise complete finds out itself
+			h.lose("another holder has it, or it was deleted")
+		}
+		return h.whyEnded()
+	}
+	if h.held() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.prolong(sent, ttl)
+		return nil
+	}
+	if errors.Is(h.ended(), ErrLost) { // the request was late, and the lock would remain held
+		h.atExpiry(func() { h.claim.dismissLater(h.ctx, false, &h.secret) })
+	}
+	return h.whyEnded()
+}
+
+// notExtended records why a lease could not be extended. It reports whether the lease still lasts.
+func (h *hold) notExtended(err error) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.failure = err
+	return h.reason == nil
+}

@@ -1,0 +1,103 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+)
+
+func (h *hold) release(ctx context.Context) error {
+	began := time.Now()
+	h.heldAt(began) // ends it if it has expired
+	h.end(context.Canceled)
+	defer h.claim.locker.forget(h) // not earlier, or a late message could release the lock first
+	h.releasing.Lock()
+	defer h.releasing.Unlock()
+	if lost := h.ended(); errors.Is(lost, ErrLost) {
+		return h.claim.failed("release", lost)
+	}
+	if h.released {
+		return nil
+	}
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	release := releaseNoRetry
+	if h.unsure {
+		release = releaseScript
+	}
+	held, err := h.claim.release(ctx, release, &h.secret)
+	if rediscall.IsUnknown(err) {
+		// Then it is normal that the lock is not held any more. If the server hangs, the time of this
+		// call is over.
+		h.unsure = true
+		if ctx.Err() == nil && time.Since(began) < h.claim.locker.callTime/2 {
+			held, err = h.claim.release(ctx, releaseScript, &h.secret)
+		}
+	}
+	switch {
+	case err != nil:
+		if ctx.Err() != nil {
+			h.unsure = true
+			h.claim.dismissLater(ctx, false, &h.secret)
+		}
+		err = h.claim.failed("release", err)
+		h.report(Event{Kind: Failed, Err: err})
+		return err
+	case !held && !h.unsure:
+		h.wasLost()
+		return h.claim.failed("release", ErrLost)
+	}
+	h.released = true
+	h.report(Event{Kind: Released})
+	return nil
+}
+
+// wasLost records that Redis did not have the lock any more when the holder ended the lease.
+func (h *hold) wasLost() {
+	h.mu.Lock()
+	h.reason = ErrLost
+	h.mu.Unlock()
+	h.report(Event{Kind: Lost, Err: ErrLost})
+}
+
+// complete ends the lease and remembers that the work under it is done.
+func (h *hold) complete(keep time.Duration) {
+	h.releasing.Lock()
+	defer h.releasing.Unlock()
+	defer h.claim.locker.forget(h)
+	ok, err := h.remember(keep)
+	leased := h.end(context.Canceled)
+	switch {
+	case err != nil:
+		h.unsure = true // the reply may have been lost, and then the lock is not held any more
+		h.report(Event{Kind: Failed, Err: h.claim.failed("complete", err)})
+	case ok:
+		h.released = true
+		if leased {
+			h.report(Event{Kind: Released})
+		}
+	case leased:
+		h.wasLost()
+	}
+}
+
+// maxRemember is how long remember tries. If it fails, the work will be done again.
+const maxRemember = 5 * time.Second
+
+// remember stores that the work under the lock is done. It reports false if another holder has the lock.
+// If Redis cannot be reached, it tries again.
+func (h *hold) remember(keep time.Duration) (ok bool, err error) {
+	ctx, closing := context.WithoutCancel(h.ctx), h.claim.locker.closing
+	for began := time.Now(); ; {
+		ok, err = h.claim.done(ctx, &h.secret, keep)
+		hopeless := rediscall.IsReply(err) || errors.Is(err, redis.ErrClosed) || time.Since(began) > maxRemember
+		if err == nil || hopeless || !rediscall.Sleep(closing, retryPause) {
+			return ok, err
+		}
+	}
+}
