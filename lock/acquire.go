@@ -86,13 +86,14 @@ func (h *hold) begin() error {
 	if h.waited { // since is when a poll was sent, up to a second before the lock was free
 		h.since = now
 	}
-	lost := h.reason
-	if lost == nil {
-		h.began = now
+	h.began = now
+	if h.phase == phaseAcquiring {
+		h.phase = phaseLeased
 	}
+	lost := h.phase == phaseLost
 	h.mu.Unlock()
-	if errors.Is(lost, ErrLost) { // before the acquisition was reported
-		h.report(Event{Kind: Lost, Err: lost})
+	if lost { // before the acquisition was reported
+		h.report(Event{Kind: Lost, Err: h.ended()})
 	}
 	return nil
 }
@@ -100,10 +101,10 @@ func (h *hold) begin() error {
 // abandon ends a hold that has not acquired the lock, or must not keep it. In the second case, err
 // does not tell what Redis has done, because it may contain the cause of a context.
 func (h *hold) abandon(err error, acquired bool) {
-	h.end(err)
+	h.end(phaseAbandoned, err)
 	h.claim.locker.forget(h)
 	refused := errors.Is(err, ErrNotAcquired)
-	if err != errDone && (acquired || h.waited || !refused && !rediscall.IsUnsent(err)) {
+	if err != errDone && (acquired || h.waited || (!refused && !rediscall.IsUnsent(err))) {
 		h.claim.dismissLater(h.ctx, !refused, &h.secret)
 	}
 }

@@ -36,7 +36,7 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	if err == nil {
 		return &h.lease, nil
 	}
-	h.end(err)
+	h.end(phaseAbandoned, err)
 	c.locker.forget(h)
 	if adopted || !errors.Is(err, ErrLost) { // give the lock back, so that the caller can try again unless others wait
 		c.giveBack(ctx, h.secret, token)

@@ -9,7 +9,7 @@ import (
 // An ending is why a lease has ended, and the contexts that end with it.
 type ending struct {
 	mu       sync.Mutex
-	reason   error // nil while the lease lasts; context.Canceled after its release
+	reason   error // the cause of the contexts; nil while the lease lasts
 	contexts []*leaseContext
 }
 
@@ -20,6 +20,12 @@ func (e *ending) finish(reason error) bool {
 		e.mu.Unlock()
 		return false
 	}
+	e.finishAndUnlock(reason)
+	return true
+}
+
+// finishAndUnlock records the reason, unlocks e.mu and then cancels the contexts.
+func (e *ending) finishAndUnlock(reason error) {
 	e.reason = reason
 	contexts := e.contexts
 	e.contexts = nil
@@ -27,7 +33,6 @@ func (e *ending) finish(reason error) bool {
 	for _, c := range contexts {
 		c.cancel(reason)
 	}
-	return true
 }
 
 // ended returns why the lease has ended, or nil.

@@ -45,7 +45,7 @@ func (h *hold) report(e Event) {
 		return
 	}
 	e.Name, e.ID = h.claim.name, h.id()
-	if (e.Kind == Released || e.Kind == Lost) && !h.began.IsZero() {
+	if e.Kind == Released || e.Kind == Lost {
 		e.Held = time.Since(h.began)
 	}
 	observe(context.WithoutCancel(h.ctx), e)

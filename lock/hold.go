@@ -2,9 +2,28 @@ package lock
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
+
+// A phase is a stage in the life of a hold.
+type phase uint8
+
+const (
+	phaseAcquiring  phase = iota // the call has not returned
+	phaseLeased                  // the caller has the lease
+	phaseCompleting              // still leased, while a Once records that its work is done
+	phaseReleasing               // the holder has ended the lease; Redis has not confirmed that
+	phaseReleased                // Redis has confirmed the release
+	phaseLost                    // the lease expired, or the lock was taken away
+	phaseClosed                  // the Locker was closed; the lock can still be released
+	phaseAbandoned               // the call returned an error
+)
+
+func (p phase) isLeased() bool { return p == phaseLeased || p == phaseCompleting }
+func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 
 // A hold is a call that wants a lock, and then the lease it has acquired.
 type hold struct {
@@ -13,16 +32,16 @@ type hold struct {
 	ctx    context.Context // of the call
 	secret string          // the token; commands get a pointer to it, so that hooks do not log it
 	called time.Time
+	waited bool    // the call joined the queue; only its goroutine writes this
 	waiter *waiter // while it waits; guarded by the Locker's mutex
 
 	releasing turn // of Release and complete
-	waited    bool
-	released  bool // Redis has confirmed it; guarded by releasing
 	unsure    bool // a release may have been executed; guarded by releasing
 
-	ending               // its mutex guards the following fields
-	since    time.Time   // from when TTL and MaxHold count
-	began    time.Time   // when the call returned the lease; zero before
+	ending   // its mutex guards the following fields
+	phase    phase
+	since    time.Time   // from when MaxHold counts
+	began    time.Time   // from when Event.Held counts
 	expires  time.Time   // when the lock expires in Redis, at the earliest
 	validTo  time.Time   // when the holder must stop
 	timer    *time.Timer // nil at first, see Locker.tick
@@ -46,7 +65,7 @@ func (l *Locker) newHold(ctx context.Context, c *claim) (h *hold, contended bool
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing.Err() != nil {
-		h.finish(ErrClosed)
+		h.end(phaseClosed, ErrClosed)
 		return h, false
 	}
 	l.holds[h.secret] = h
@@ -65,18 +84,31 @@ func (l *Locker) forget(h *hold) {
 	delete(l.holds, h.secret)
 }
 
-// end ends the hold. It returns true if that ends a lease.
-func (h *hold) end(reason error) bool {
-	if !h.finish(reason) {
+// end moves a live hold to the given phase, and cancels its contexts with the reason. It reports
+// whether that ends a lease. A hold that has already ended stays as it is.
+func (h *hold) end(to phase, reason error) bool {
+	h.mu.Lock()
+	from := h.phase
+	if !from.isLive() {
+		h.mu.Unlock()
 		return false
 	}
-	h.mu.Lock()
+	h.phase = to
 	if h.timer != nil {
 		h.timer.Stop()
 	}
-	leased := !h.began.IsZero()
-	h.mu.Unlock()
-	return leased
+	h.finishAndUnlock(reason)
+	return from.isLeased()
+}
+
+// advance moves the hold to the given phase if it is in one of the phases from. It is for the
+// transitions that do not end a live hold.
+func (h *hold) advance(to phase, from ...phase) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if slices.Contains(from, h.phase) {
+		h.phase = to
+	}
 }
 
 // lose ends the hold because the lock was lost.
@@ -91,7 +123,7 @@ func (h *hold) lose(how string) {
 	if failure != nil {
 		reason = fmt.Errorf("%w: the latest renewal failed: %w", reason, failure)
 	}
-	if h.end(reason) {
+	if h.end(phaseLost, reason) {
 		h.report(Event{Kind: Lost, Err: reason})
 	}
 	h.atExpiry(func() {
@@ -109,11 +141,10 @@ func (h *hold) atExpiry(fn func()) {
 	time.AfterFunc(time.Until(h.expires), fn)
 }
 
-// isLeased reports whether a caller has the lease.
-func (h *hold) isLeased() bool {
+func (h *hold) currentPhase() phase {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return !h.began.IsZero() && h.reason == nil
+	return h.phase
 }
 
 // held reports whether the lock is held according to the local clock.
@@ -121,7 +152,7 @@ func (h *hold) held() bool { return h.heldAt(time.Now()) }
 
 func (h *hold) heldAt(now time.Time) bool {
 	h.mu.Lock()
-	over, expired := h.reason != nil, hasPassed(h.validTo, now)
+	over, expired := !h.phase.isLive(), hasPassed(h.validTo, now)
 	h.mu.Unlock()
 	if !over && expired { // and the timer is late
 		h.lose("it expired")
@@ -137,10 +168,13 @@ func hasPassed(t, now time.Time) bool {
 
 // whyEnded returns the error for a call that needs the lease.
 func (h *hold) whyEnded() error {
-	if reason := h.ended(); reason != context.Canceled {
-		return reason
+	switch h.currentPhase() {
+	case phaseReleasing, phaseReleased:
+		if !errors.Is(h.ended(), ErrClosed) {
+			return ErrLost
+		}
 	}
-	return ErrLost // it was released
+	return h.ended()
 }
 
 func (h *hold) fence(ctx context.Context) (int64, error) {

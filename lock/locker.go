@@ -93,7 +93,7 @@ func (l *Locker) Close() error {
 	l.holds = nil
 	l.mu.Unlock()
 	for _, h := range holds {
-		h.end(ErrClosed)
+		h.end(phaseClosed, ErrClosed)
 	}
 	l.running.Wait()
 	return nil

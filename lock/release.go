@@ -13,14 +13,14 @@ import (
 func (h *hold) release(ctx context.Context) error {
 	began := time.Now()
 	h.heldAt(began) // ends it if it has expired
-	h.end(context.Canceled)
+	h.end(phaseReleasing, context.Canceled)
 	defer h.claim.locker.forget(h) // not earlier, or a late message could release the lock first
 	h.releasing.Lock()
 	defer h.releasing.Unlock()
-	if lost := h.ended(); errors.Is(lost, ErrLost) {
-		return h.claim.failed("release", lost)
-	}
-	if h.released {
+	switch h.currentPhase() {
+	case phaseLost:
+		return h.claim.failed("release", h.ended())
+	case phaseReleased:
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -52,7 +52,7 @@ func (h *hold) release(ctx context.Context) error {
 		h.wasLost()
 		return h.claim.failed("release", ErrLost)
 	}
-	h.released = true
+	h.advance(phaseReleased, phaseReleasing, phaseClosed)
 	h.report(Event{Kind: Released})
 	return nil
 }
@@ -60,7 +60,7 @@ func (h *hold) release(ctx context.Context) error {
 // wasLost records that Redis did not have the lock any more when the holder ended the lease.
 func (h *hold) wasLost() {
 	h.mu.Lock()
-	h.reason = ErrLost
+	h.phase, h.reason = phaseLost, ErrLost
 	h.mu.Unlock()
 	h.report(Event{Kind: Lost, Err: ErrLost})
 }
@@ -70,14 +70,15 @@ func (h *hold) complete(keep time.Duration) {
 	h.releasing.Lock()
 	defer h.releasing.Unlock()
 	defer h.claim.locker.forget(h)
+	h.advance(phaseCompleting, phaseLeased)
 	ok, err := h.remember(keep)
-	leased := h.end(context.Canceled)
+	leased := h.end(phaseReleasing, context.Canceled)
 	switch {
 	case err != nil:
 		h.unsure = true // the reply may have been lost, and then the lock is not held any more
 		h.report(Event{Kind: Failed, Err: h.claim.failed("complete", err)})
 	case ok:
-		h.released = true
+		h.advance(phaseReleased, phaseReleasing, phaseClosed)
 		if leased {
 			h.report(Event{Kind: Released})
 		}

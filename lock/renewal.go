@@ -45,7 +45,7 @@ func (l *Locker) tick() {
 	defer l.mu.Unlock()
 	for _, h := range l.holds {
 		h.mu.Lock()
-		if !h.began.IsZero() && h.timer == nil && h.reason == nil {
+		if h.phase.isLeased() && h.timer == nil {
 			h.schedule()
 			if h.waited { // its first lease is short
 				h.timer.Reset(0)
@@ -96,8 +96,8 @@ func (h *hold) wake() {
 		return
 	}
 	h.mu.Lock()
-	renew := h.reason == nil && h.isRenewable()
-	if h.reason == nil {
+	renew := h.phase.isLive() && h.isRenewable()
+	if h.phase.isLive() {
 		h.schedule() // if the renewal fails, the next one follows
 	}
 	h.mu.Unlock()
@@ -210,7 +210,7 @@ func (h *hold) extend(ctx context.Context, ttl time.Duration) error {
 // extended applies the reply to a request that was to make the lease last for ttl.
 func (h *hold) extended(sent time.Time, ttl time.Duration, held bool) error {
 	if !held {
-		if len(h.releasing) == 0 { // otherwise complete finds out itself
+		if p := h.currentPhase(); p.isLive() && p != phaseCompleting { // complete itself removes the token
 			h.lose("another holder has it, or it was deleted")
 		}
 		return h.whyEnded()
@@ -221,7 +221,7 @@ func (h *hold) extended(sent time.Time, ttl time.Duration, held bool) error {
 		h.prolong(sent, ttl)
 		return nil
 	}
-	if errors.Is(h.ended(), ErrLost) { // the request was late, and the lock would remain held
+	if h.currentPhase() == phaseLost { // the request was late, and the lock would remain held
 		h.atExpiry(func() { h.claim.dismissLater(h.ctx, false, &h.secret) })
 	}
 	return h.whyEnded()
@@ -232,5 +232,5 @@ func (h *hold) notExtended(err error) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.failure = err
-	return h.reason == nil
+	return h.phase.isLive()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
@@ -48,7 +49,7 @@ func (l *Locker) catchUp() {
 	holds := slices.Collect(maps.Values(l.holds))
 	l.mu.Unlock()
 	for _, h := range holds {
-		if h.isLeased() {
+		if h.currentPhase().isLeased() {
 			l.renewSoon(h)
 		}
 	}
