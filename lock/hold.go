@@ -26,6 +26,23 @@ func (p phase) isLeased() bool { return p == phaseLeased || p == phaseCompleting
 func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 
 // A hold is a call that wants a lock, and then the lease it has acquired.
+//
+// Its transitions are:
+//
+//	acquiring          → leased      begin
+//	acquiring          → abandoned   abandon, Mutex.Adopt
+//	leased             → completing  complete
+//	leased, completing → releasing   release, complete
+//	any live phase     → lost        lose
+//	any live phase     → closed      Locker.Close
+//	releasing, closed  → released    release or complete, when Redis confirms
+//	releasing, closed  → lost        wasLost, when Redis does not have the token
+//
+// The live phases are acquiring, leased and completing. Only end leaves them, and none is entered again.
+//
+// The lock order is hold.releasing, Locker.mu, hold.mu. Only the first is held during a round trip.
+// The other two are never held while calling Options.Observe or asking a caller's context, which may
+// be that of a lease and then takes them itself.
 type hold struct {
 	lease  Lease // what the caller gets; it refers to the hold
 	claim  *claim

@@ -20,12 +20,12 @@ func (h *hold) grant(sent time.Time, ttl time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.since, h.expires = sent, time.Time{}
-	h.prolong(sent, ttl)
+	h.prolongLocked(sent, ttl)
 }
 
-// prolong records that the lock is held in Redis for ttl after a request was sent. The caller holds
+// prolongLocked records that the lock is held in Redis for ttl after a request was sent. The caller holds
 // h.mu.
-func (h *hold) prolong(sent time.Time, ttl time.Duration) {
+func (h *hold) prolongLocked(sent time.Time, ttl time.Duration) {
 	h.failure = nil
 	expires := sent.Add(ttl)
 	if !expires.After(h.expires) {
@@ -34,7 +34,7 @@ func (h *hold) prolong(sent time.Time, ttl time.Duration) {
 	// The holder stops earlier, because clocks run at different speeds and timers are late.
 	h.expires, h.validTo = expires, expires.Add(-min(ttl/100+2*time.Millisecond, ttl/4))
 	if h.timer != nil {
-		h.schedule()
+		h.scheduleLocked()
 	}
 }
 
@@ -46,7 +46,7 @@ func (l *Locker) tick() {
 	for _, h := range l.holds {
 		h.mu.Lock()
 		if h.phase.isLeased() && h.timer == nil {
-			h.schedule()
+			h.scheduleLocked()
 			if h.waited { // its first lease is short
 				h.timer.Reset(0)
 			}
@@ -58,12 +58,12 @@ func (l *Locker) tick() {
 	}
 }
 
-// schedule sets the timer for the next renewal: after a third of the time that is left, or of the TTL
+// scheduleLocked sets the timer for the next renewal: after a third of the time that is left, or of the TTL
 // if that is shorter. If the lease is not renewed any more, it sets the timer for its end. The caller
 // holds h.mu.
-func (h *hold) schedule() {
+func (h *hold) scheduleLocked() {
 	next := time.Until(h.validTo)
-	if l := h.claim.locker; h.isRenewable() {
+	if l := h.claim.locker; h.isRenewableLocked() {
 		next = min(next, max(min(next, l.opts.TTL)/3, l.tickTime/2))
 	}
 	if h.timer == nil {
@@ -73,14 +73,14 @@ func (h *hold) schedule() {
 	}
 }
 
-// isRenewable reports whether a renewal can make the lease longer.
-func (h *hold) isRenewable() bool {
-	limit := h.limit()
+// isRenewableLocked reports whether a renewal can make the lease longer.
+func (h *hold) isRenewableLocked() bool {
+	limit := h.limitLocked()
 	return limit.IsZero() || limit.Sub(h.expires) >= time.Millisecond
 }
 
-// limit returns until when the lease may be renewed. It is zero without a limit.
-func (h *hold) limit() time.Time {
+// limitLocked returns until when the lease may be renewed. It is zero without a limit.
+func (h *hold) limitLocked() time.Time {
 	switch opts := &h.claim.locker.opts; {
 	case opts.NoRenew: // the first lease of a waiter is shorter than the TTL
 		return h.since.Add(opts.TTL)
@@ -96,9 +96,9 @@ func (h *hold) wake() {
 		return
 	}
 	h.mu.Lock()
-	renew := h.phase.isLive() && h.isRenewable()
+	renew := h.phase.isLive() && h.isRenewableLocked()
 	if h.phase.isLive() {
-		h.schedule() // if the renewal fails, the next one follows
+		h.scheduleLocked() // if the renewal fails, the next one follows
 	}
 	h.mu.Unlock()
 	if renew {
@@ -184,7 +184,7 @@ func (h *hold) nextTTL(now time.Time) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ttl := h.claim.locker.opts.TTL
-	if limit := h.limit(); !limit.IsZero() {
+	if limit := h.limitLocked(); !limit.IsZero() {
 		ttl = max(time.Millisecond, min(ttl, limit.Sub(now).Truncate(time.Millisecond)))
 	}
 	return ttl
@@ -218,7 +218,7 @@ func (h *hold) extended(sent time.Time, ttl time.Duration, held bool) error {
 	if h.held() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.prolong(sent, ttl)
+		h.prolongLocked(sent, ttl)
 		return nil
 	}
 	if h.currentPhase() == phaseLost { // the request was late, and the lock would remain held
