@@ -148,7 +148,7 @@ func FuzzHeaders(f *testing.F) {
 	}
 	str := `"(?:[ !#-\[\]-~]|\\["\\])*"`
 	policy := regexp.MustCompile(`^` + str + `;q=\d{1,15}(;w=\d{1,15})?(, ` + str + `;q=\d{1,15}(;w=\d{1,15})?)*$`)
-	limit := regexp.MustCompile(`^` + str + `;a=\d{1,15}(;w=\d{1,15})?(, ` + str + `;a=\d{1,15}(;w=\d{1,15})?)*$`)
+	limit := regexp.MustCompile(`^` + str + `;r=\d{1,15}(;t=\d{1,15})?;a=\d{1,15}(;w=\d{1,15})?(, ` + str + `;r=\d{1,15}(;t=\d{1,15})?;a=\d{1,15}(;w=\d{1,15})?)*$`)
 	c := client(f, redistest.Mini(f))
 	f.Fuzz(func(t *testing.T, name, rule string, events int, per int64) {
 		l, err := ratelimit.NewRules(c, name, []ratelimit.Rule{

@@ -15,16 +15,17 @@ import (
 //	RateLimit-Policy: "api/burst";q=20;w=2, "api/day";q=10000;w=86400
 //	RateLimit: "api/burst";a=0;w=1, "api/day";a=812;w=43170
 //
-// Until draft 11 the parameters of RateLimit were called r and t.
+// Until draft 11 the parameters of RateLimit were called r and t. LegacyHeaders sends those
+// first, because some clients parse them by position.
 
-// setHeaders tells the client how it stands. If several limiters decide about a request, each adds
+// setHeaders sets the rate-limit headers. If several limiters decide about a request, each adds
 // to the fields.
-func (l *Limiter) setHeaders(h http.Header, r Result, legacy bool) {
+func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 	if !r.Allowed && r.RetryAfter != Never {
 		h.Set("Retry-After", decimal(seconds(r.RetryAfter)))
 	}
 	if r.Source == FromFailurePolicy {
-		return // it does not know how the client stands
+		return // it does not know the shared counts
 	}
 	var policies, limits []string
 	var tightest *RuleResult
@@ -35,18 +36,17 @@ func (l *Limiter) setHeaders(h http.Header, r Result, legacy bool) {
 			continue
 		}
 		name := quoted(l.policyName(rule.Name))
-		policy, limit := name+";q="+decimal(int64(rule.Limit)), name+";a="+decimal(int64(rule.Remaining))
+		policy := name + ";q=" + decimal(int64(rule.Limit))
 		if rule.window >= time.Second {
 			policy += ";w=" + decimal(seconds(rule.window))
 		}
-		// Clients should not come back later than Retry-After because of a rule that did not deny
-		// them.
-		if rule.more > 0 && (r.Allowed || rule.more <= r.RetryAfter) && r.RetryAfter != Never {
-			limit += ";w=" + decimal(seconds(rule.more))
+		limit := name
+		if o.LegacyHeaders {
+			limit = withQuota(limit, ";r=", ";t=", r, rule)
 		}
-		policies, limits = append(policies, policy), append(limits, limit)
+		policies, limits = append(policies, policy), append(limits, withQuota(limit, ";a=", ";w=", r, rule))
 		if tightest == nil || rule.RetryAfter > tightest.RetryAfter ||
-			rule.RetryAfter == tightest.RetryAfter && rule.Remaining < tightest.Remaining {
+			(rule.RetryAfter == tightest.RetryAfter && rule.Remaining < tightest.Remaining) {
 			tightest = rule
 		}
 	}
@@ -55,11 +55,34 @@ func (l *Limiter) setHeaders(h http.Header, r Result, legacy bool) {
 	}
 	h.Add("RateLimit-Policy", strings.Join(policies, ", "))
 	h.Add("RateLimit", strings.Join(limits, ", "))
-	if other, err := strconv.Atoi(h.Get("X-RateLimit-Remaining")); legacy && (err != nil || tightest.Remaining < other || !r.Allowed) {
-		h.Set("X-RateLimit-Limit", decimal(int64(tightest.Limit)))
-		h.Set("X-RateLimit-Remaining", decimal(int64(tightest.Remaining)))
-		h.Set("X-RateLimit-Reset", decimal(seconds(tightest.ResetAfter)))
+	if o.LegacyHeaders || o.ResetAsEpoch {
+		setXRateLimit(h, r, tightest, o.ResetAsEpoch)
 	}
+}
+
+// withQuota appends two parameters to an item of RateLimit: what remains of a rule of r, and
+// when more is available.
+func withQuota(item, remainingParam, timeParam string, r Result, rule *RuleResult) string {
+	item += remainingParam + decimal(int64(rule.Remaining))
+	// Clients should not come back later than Retry-After because of a rule that did not deny them.
+	if rule.more > 0 && (r.Allowed || rule.more <= r.RetryAfter) && r.RetryAfter != Never {
+		item += timeParam + decimal(seconds(rule.more))
+	}
+	return item
+}
+
+// setXRateLimit sets the X-RateLimit headers, unless another limiter has set tighter ones.
+func setXRateLimit(h http.Header, r Result, rule *RuleResult, asEpoch bool) {
+	if other, err := strconv.Atoi(h.Get("X-RateLimit-Remaining")); err == nil && r.Allowed && other <= rule.Remaining {
+		return
+	}
+	reset := seconds(rule.ResetAfter)
+	if asEpoch {
+		reset = time.Now().Add(rule.ResetAfter).Add(time.Second - 1).Unix() // rounded up
+	}
+	h.Set("X-RateLimit-Limit", decimal(int64(rule.Limit)))
+	h.Set("X-RateLimit-Remaining", decimal(int64(rule.Remaining)))
+	h.Set("X-RateLimit-Reset", decimal(reset))
 }
 
 // policies returns how the client stands with each rule.

@@ -5,7 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"time"
+
+	"github.com/redispatterns/redispatterns/internal/logging"
 )
 
 // A KeyFunc returns the key that a request counts against. An empty key is an error.
@@ -24,65 +28,122 @@ type MiddlewareOptions struct {
 	OnLimited func(http.ResponseWriter, *http.Request, Result)
 
 	// OnError responds to a request without a decision, also if the KeyFunc failed. The
-	// default is status 503.
+	// default responds with status 503 and logs the cause through slog, at most once in ten
+	// seconds.
 	OnError func(http.ResponseWriter, *http.Request, error)
 
 	// LegacyHeaders also sets X-RateLimit-Limit, X-RateLimit-Remaining and
-	// X-RateLimit-Reset.
+	// X-RateLimit-Reset, and adds the r and t parameters of earlier IETF drafts to RateLimit.
 	LegacyHeaders bool
+
+	// ResetAsEpoch sends X-RateLimit-Reset as a Unix time instead of a number of seconds, as
+	// ulule/limiter and httprate do. It enables the three X-RateLimit headers even without
+	// LegacyHeaders.
+	ResetAsEpoch bool
+
+	// DryRun counts requests and reports them to Options.Observe, but passes all of them to
+	// the handler, also during an outage. It sets no headers, and calls neither OnLimited nor
+	// OnError. ResultFrom returns the decision that would have applied.
+	DryRun bool
 }
 
 // Middleware returns a middleware that limits HTTP requests. A denied request gets
 // status 429 and a Retry-After header. Without a decision, the status is 503.
 // Responses have RateLimit and RateLimit-Policy headers.
 func (l *Limiter) Middleware(key KeyFunc, opts *MiddlewareOptions) func(http.Handler) http.Handler {
-	var o MiddlewareOptions
+	m := &middleware{limiter: l, key: key}
 	if opts != nil {
-		o = *opts
+		m.opts = *opts
 	}
-	if o.OnLimited == nil {
-		o.OnLimited = l.respondLimited
+	if m.opts.OnLimited == nil {
+		m.opts.OnLimited = l.respondLimited
 	}
-	if o.OnError == nil {
-		o.OnError = respondError
+	if m.opts.OnError == nil {
+		m.opts.OnError = m.respondError
 	}
 	return func(next http.Handler) http.Handler {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			cost := 1
-			if o.Cost != nil {
-				cost = o.Cost(r)
-			}
-			if cost == 0 || o.Skip != nil && o.Skip(r) {
-				next.ServeHTTP(w, r)
-				return
-			}
-			result, err := l.allowRequest(r, key, cost)
-			if err != nil {
-				o.OnError(w, r, err)
-				return
-			}
-			l.setHeaders(w.Header(), result, o.LegacyHeaders)
-			if !result.Allowed {
-				o.OnLimited(w, r, result)
-				return
-			}
-			inner := r.WithContext(context.WithValue(r.Context(), resultOf{l}, result))
-			// A logger outside may read the pattern, and the server deletes the files of the form.
-			defer func() { r.Pattern, r.MultipartForm = inner.Pattern, inner.MultipartForm }()
-			next.ServeHTTP(w, inner)
-		})
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.serve(w, r, next) })
 	}
 }
+
+type middleware struct {
+	limiter *Limiter
+	key     KeyFunc
+	opts    MiddlewareOptions
+	log     logging.Throttle
+}
+
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	cost := 1
+	if m.opts.Cost != nil {
+		cost = m.opts.Cost(r)
+	}
+	if cost == 0 || (m.opts.Skip != nil && m.opts.Skip(r)) {
+		next.ServeHTTP(w, r)
+		return
+	}
+	result, err := m.limiter.allowRequest(r, m.key, cost)
+	switch {
+	case err != nil && m.opts.DryRun:
+		m.logFailure(r, slog.LevelWarn, "ratelimit: no decision in a dry run", err)
+		next.ServeHTTP(w, r)
+		return
+	case err != nil:
+		m.opts.OnError(w, r, err)
+		return
+	case !m.opts.DryRun:
+		m.limiter.setHeaders(w.Header(), result, &m.opts)
+		if !result.Allowed {
+			m.opts.OnLimited(w, r, result)
+			return
+		}
+	}
+	inner := r.WithContext(context.WithValue(r.Context(), resultOf{m.limiter}, result))
+	// A logger outside may read the pattern, and the server deletes the files of the form.
+	defer func() { r.Pattern, r.MultipartForm = inner.Pattern, inner.MultipartForm }()
+	next.ServeHTTP(w, inner)
+}
+
+// logFailure logs why there is no decision. It omits the key and the URL, which may hold secrets.
+func (m *middleware) logFailure(r *http.Request, level slog.Level, msg string, err error) {
+	if errors.Is(err, context.Canceled) && r.Context().Err() != nil {
+		return // the client has gone, and a record of that could suppress one of an outage
+	}
+	var name string
+	if m.limiter != nil {
+		name = m.limiter.name
+	}
+	m.log.Log(r.Context(), level, msg, "limiter", name, "err", err)
+}
+
+// requestKey calls the KeyFunc, and reports its failure to Options.Observe.
+func (l *Limiter) requestKey(r *http.Request, key KeyFunc) (string, error) {
+	began := time.Now()
+	k, err := "", errNoKeyFunc
+	if key != nil {
+		k, err = key(r)
+	}
+	if err == nil && k == "" {
+		err = errors.New("the key is empty")
+	}
+	if err == nil {
+		return k, nil
+	}
+	err = fmt.Errorf("ratelimit: key of the request: %w", err)
+	if l != nil && l.opts.Observe != nil {
+		l.opts.Observe(r.Context(), Event{Name: l.name, Err: err, Took: time.Since(began)})
+	}
+	return "", err
+}
+
+var errNoKeyFunc = errors.New("the Middleware has no KeyFunc")
 
 // allowRequest returns the decision about a request. A denial by FailClosed is an error, because
 // the client has done nothing wrong.
 func (l *Limiter) allowRequest(r *http.Request, key KeyFunc, cost int) (Result, error) {
-	if key == nil {
-		return Result{}, errors.New("ratelimit: the Middleware has no KeyFunc")
-	}
-	k, err := key(r)
+	k, err := l.requestKey(r, key)
 	if err != nil {
-		return Result{}, fmt.Errorf("ratelimit: key of the request: %w", err)
+		return Result{}, err
 	}
 	result, err := l.AllowN(r.Context(), k, cost)
 	if err == nil && !result.Allowed && result.cause != nil && l.opts.OnFailure == FailClosed {
@@ -122,7 +183,8 @@ func (l *Limiter) respondLimited(w http.ResponseWriter, _ *http.Request, r Resul
 	p.write(w)
 }
 
-func respondError(w http.ResponseWriter, _ *http.Request, _ error) {
+func (m *middleware) respondError(w http.ResponseWriter, r *http.Request, err error) {
+	m.logFailure(r, slog.LevelError, "ratelimit: no decision, responding with 503", err)
 	problem{Title: "Service Unavailable", Status: http.StatusServiceUnavailable}.write(w)
 }
 

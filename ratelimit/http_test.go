@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -54,7 +55,7 @@ func TestMiddleware(t *testing.T) {
 		l := must(t)(algorithms["fixed window"](client(t, s), `a"b`, ratelimit.PerMinute(2), nil))
 		h := l.Middleware(user, &ratelimit.MiddlewareOptions{LegacyHeaders: true})(hello)
 		time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(90 * time.Second))) // half past
-		for i, want := range []string{`"a\"b";a=1;w=30`, `"a\"b";a=0;w=30`} {
+		for i, want := range []string{`"a\"b";r=1;t=30;a=1;w=30`, `"a\"b";r=0;t=30;a=0;w=30`} {
 			r := get(h, "u")
 			require.Equal(t, 200, r.StatusCode)
 			require.Equal(t, "hello", redistest.Body(t, r))
@@ -66,7 +67,7 @@ func TestMiddleware(t *testing.T) {
 		r := get(h, "u")
 		require.Equal(t, 429, r.StatusCode)
 		require.Equal(t, "30", r.Header.Get("Retry-After"))
-		require.Equal(t, `"a\"b";a=0;w=30`, r.Header.Get("RateLimit"))
+		require.Equal(t, `"a\"b";r=0;t=30;a=0;w=30`, r.Header.Get("RateLimit"))
 		require.Equal(t, "application/problem+json", r.Header.Get("Content-Type"))
 		require.JSONEq(t, `{"type":"https://iana.org/assignments/http-problem-types#quota-exceeded","title":"Request quota exceeded","status":429,"violated-policies":["a\"b"]}`, redistest.Body(t, r))
 		require.Equal(t, 200, get(h, "v").StatusCode)
@@ -129,7 +130,7 @@ func TestMiddlewareOfSeveralRulesAndLimiters(t *testing.T) {
 		r := get(h, "u")
 		require.Equal(t, map[string][]string{
 			"RateLimit-Policy":  {`"other";q=100;w=60`, `"api/burst";q=3;w=18, "api/day";q=1000;w=86400, "api/tick";q=50`},
-			"RateLimit":         {`"other";a=99;w=60`, `"api/burst";a=2;w=6, "api/day";a=999;w=50400, "api/tick";a=49;w=1`},
+			"RateLimit":         {`"other";r=99;t=60;a=99;w=60`, `"api/burst";r=2;t=6;a=2;w=6, "api/day";r=999;t=50400;a=999;w=50400, "api/tick";r=49;t=1;a=49;w=1`},
 			"X-RateLimit-Limit": {"3"}, "X-RateLimit-Remaining": {"2"}, "X-RateLimit-Reset": {"6"}, // all three of the tightest
 		}, fields(r))
 		require.Equal(t, 2, seen.Remaining)
@@ -140,7 +141,7 @@ func TestMiddlewareOfSeveralRulesAndLimiters(t *testing.T) {
 		get(h, "u")
 		r = get(h, "u")
 		require.Equal(t, 429, r.StatusCode)
-		require.Equal(t, `"api/burst";a=0;w=6, "api/day";a=997, "api/tick";a=47;w=1`, r.Header.Values("RateLimit")[1])
+		require.Equal(t, `"api/burst";r=0;t=6;a=0;w=6, "api/day";r=997;a=997, "api/tick";r=47;t=1;a=47;w=1`, r.Header.Values("RateLimit")[1])
 		require.Equal(t, []string{"6"}, r.Header.Values("Retry-After"))
 		require.Equal(t, []string{"18"}, r.Header.Values("X-RateLimit-Reset"))
 		require.Contains(t, redistest.Body(t, r), `"violated-policies":["api/burst"]`)
@@ -274,7 +275,7 @@ func TestClientIP(t *testing.T) {
 		{"no port", "203.0.113.7", nil, "203.0.113.7"},
 		{"v6, no port", "2001:db8:2:3:4:5:6:7", nil, "2001:db8:2:3::/64"},
 		{"nothing", "", nil, ""},
-		{"a socket", "@", nil, ""},
+		{"a socket", "@", nil, "127.0.0.1"},
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr = test.remote
@@ -295,4 +296,104 @@ func TestClientIPWithAHugeHeader(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	require.NoError(t, err)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
+}
+
+func TestResetAsEpoch(t *testing.T) {
+	t.Parallel()
+	for name, afterMinute := range map[string]int64{"fixed window": 60, "sliding window": 81} {
+		for _, legacy := range []bool{false, true} {
+			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+				l := must(t)(algorithms[name](client(t, s), "x", ratelimit.PerMinute(1), nil))
+				h := l.Middleware(user, &ratelimit.MiddlewareOptions{ResetAsEpoch: true, LegacyHeaders: legacy})(hello)
+				minute := time.Now().Truncate(time.Minute).Add(time.Minute)
+				redistest.Sleep(time.Until(minute)+20100*time.Millisecond)
+				allowed, denied := get(h, "u"), get(h, "u")
+				want := strconv.FormatInt(minute.Unix()+afterMinute, 10)
+				require.Equal(t, want, allowed.Header.Get("X-RateLimit-Reset"), name)
+				require.Equal(t, want, denied.Header.Get("X-RateLimit-Reset"), name)
+				require.Contains(t, []string{"40", "60"}, denied.Header.Get("Retry-After"), "stays in seconds")
+			})
+		}
+	}
+}
+
+func TestDryRun(t *testing.T) {
+	log := redistest.CaptureLog(t)
+	for i, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailClosed, ratelimit.FailLocal} {
+		s := redistest.Mini(t)
+		var events []ratelimit.Event
+		l := must(t)(algorithms["sliding window"](client(t, s), "x", perDay(1), &ratelimit.Options{
+			OnFailure: policy, Observe: func(_ context.Context, e ratelimit.Event) { events = append(events, e) },
+		}))
+		var wouldDeny bool
+		h := l.Middleware(user, &ratelimit.MiddlewareOptions{
+			DryRun: true, LegacyHeaders: true,
+			OnLimited: func(http.ResponseWriter, *http.Request, ratelimit.Result) { t.Error("OnLimited was called") },
+			OnError:   func(http.ResponseWriter, *http.Request, error) { t.Error("OnError was called") },
+		})(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			result, ok := l.ResultFrom(r.Context())
+			wouldDeny = ok && !result.Allowed
+			hello(w, r)
+		}))
+		pass := func(name string) ratelimit.Event {
+			events = nil
+			r := get(h, name)
+			require.Equal(t, "hello", redistest.Body(t, r))
+			require.Empty(t, fields(r))
+			require.Len(t, events, 1)
+			return events[0]
+		}
+		require.True(t, pass("u").Result.Allowed)
+		require.False(t, wouldDeny)
+		require.Positive(t, pass("u").Result.RetryAfter)
+		require.True(t, wouldDeny)
+		require.ErrorContains(t, pass("").Err, "the session cannot be loaded")
+		s.Mini.SetError("OOM no memory")
+		for range 2 {
+			require.ErrorContains(t, pass("u").Err, "OOM")
+		}
+		require.Len(t, log.Lines(), i+1)
+	}
+}
+
+func TestObserveSeesKeyFuncFailures(t *testing.T) {
+	t.Parallel()
+	var events []ratelimit.Event
+	l := must(t)(algorithms["token bucket"](client(t, redistest.Mini(t)), "x", perDay(1), &ratelimit.Options{
+		OnFailure: ratelimit.FailOpen, Observe: func(_ context.Context, e ratelimit.Event) { events = append(events, e) },
+	}))
+	for cause, key := range map[string]ratelimit.KeyFunc{
+		"cannot be loaded": user, "no KeyFunc": nil, "empty": func(*http.Request) (string, error) { return "", nil },
+	} {
+		events = nil
+		require.Equal(t, 503, get(l.Middleware(key, nil)(hello), "").StatusCode)
+		require.Len(t, events, 1)
+		require.Equal(t, "x", events[0].Name)
+		require.ErrorContains(t, events[0].Err, cause)
+	}
+}
+
+func TestMiddlewareLogsTheCauseOf503(t *testing.T) {
+	log := redistest.CaptureLog(t)
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		l := must(t)(algorithms["token bucket"](client(t, s), "api", perDay(1), nil))
+		h := l.Middleware(user, nil)(hello)
+		gone, cancel := context.WithCancel(ctx)
+		cancel()
+		r := httptest.NewRequestWithContext(gone, http.MethodGet, "/", nil)
+		r.Header.Set("User", "u")
+		h.ServeHTTP(httptest.NewRecorder(), r)
+		get(l.Middleware(user, &ratelimit.MiddlewareOptions{OnError: func(http.ResponseWriter, *http.Request, error) {}})(hello), "")
+		require.Empty(t, log.Lines(), "neither a client that has gone nor an error that OnError has seen")
+
+		s.Mini.SetError("WRONGPASS invalid username-password pair")
+		for range 20 {
+			require.NotContains(t, redistest.Body(t, get(h, "secret-key")), "WRONGPASS")
+		}
+		require.Len(t, log.Lines(), 1)
+		require.Regexp(t, `level=ERROR .*limiter=api .*WRONGPASS`, log.Lines()[0])
+		redistest.Sleep(time.Minute)
+		get(h, "")
+		require.Regexp(t, `the session cannot be loaded.* suppressed=19`, log.Lines()[1])
+	})
 }
