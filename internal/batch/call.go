@@ -1,0 +1,87 @@
+package batch
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+)
+
+// The states of a call. It leaves queued once, for one of the others.
+const (
+	queued    int32 = iota // its batch has no connection yet
+	sent                   // go-redis has begun to write it
+	withdrawn              // its caller has left, and it will never be written
+)
+
+// A call is one caller's share of a batch.
+type call struct {
+	state atomic.Int32
+	cmds  [maxCommands]clone
+}
+
+// A clone stands for a caller's command in a batch, because the caller may leave before go-redis
+// reads the reply.
+type clone struct {
+	redis.Cmder
+	call *call
+}
+
+func newCall(cmds []redis.Cmder) *call {
+	c := new(call)
+	for i, cmd := range cmds {
+		c.cmds[i] = clone{cmd.Clone(), c}
+		c.cmds[i].SetErr(nil) // go-redis reports a broken connection only to commands without an error
+	}
+	return c
+}
+
+// NoRetry keeps go-redis from repeating the batch: only each caller knows whether that is safe.
+func (*clone) NoRetry() bool { return true }
+
+// Args marks the call as sent, because go-redis cannot write a command without its arguments.
+//
+// A withdrawn command cannot leave a pipeline that waits for a connection. It becomes a bare HELLO,
+// which changes nothing and which every ACL allows.
+func (c *clone) Args() []any {
+	if !c.call.state.CompareAndSwap(queued, sent) && c.call.state.Load() == withdrawn {
+		c.Cmder = redis.NewCmd(context.Background(), "hello")
+	}
+	return c.Cmder.Args()
+}
+
+// withdraw reports whether the call has not been sent. If so, it never will be.
+func (c *call) withdraw() bool { return c.state.CompareAndSwap(queued, withdrawn) }
+
+// mustGoAlone reports whether Redis has not executed the call, and go-redis handles the cause better
+// for a single command. The batch must have ended.
+func (c *call) mustGoAlone() bool {
+	err := c.cmds[0].Err()
+	if c.state.Load() == queued {
+		// A full pool or a refused connection need no second wait. Any other error would pass for
+		// a lost reply.
+		return !rediscall.IsUnsent(err)
+	}
+	if err == nil {
+		return false
+	}
+	// go-redis drops its connection to a former primary only if the first command of a pipeline is refused.
+	_, moved := redis.IsMovedError(err)
+	return moved || redis.IsReadOnlyError(err)
+}
+
+// deliver copies the replies to the caller's commands, and returns the first error.
+func (c *call) deliver(cmds []redis.Cmder) (first error) {
+	for i, cmd := range cmds {
+		cmd, _ = rediscall.Unwrap(cmd)
+		reply := c.cmds[i].Cmder
+		copierOf(cmd)(cmd, reply)
+		cmd.SetErr(reply.Err())
+		if first == nil {
+			first = reply.Err()
+		}
+	}
+	return first
+}

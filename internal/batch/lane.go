@@ -1,0 +1,132 @@
+package batch
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	// fewCalls is how many calls may be under way before the next one looks for company.
+	fewCalls = 2
+
+	// maxBytes limits how many calls depend on one connection. It is also what miniredis reads before
+	// it replies, so a longer pipeline would deadlock on its unbuffered in-memory connection.
+	maxBytes = 4096
+)
+
+// A lane collects commands that may share a round trip.
+type lane struct {
+	obeysDeadlines bool         // the client has ContextTimeoutEnabled
+	forced         bool         // see Force
+	calls          atomic.Int32 // under way
+
+	mu   sync.Mutex
+	open *batch // the batch that calls can join, if any
+}
+
+// A batch is one pipeline. The lane's mutex guards it for as long as it is open.
+type batch struct {
+	cmds     []redis.Cmder
+	bytes    int
+	deadline time.Time // the latest of its callers
+	done     chan struct{}
+}
+
+// do sends cmds together with those of concurrent calls. If there are none, it calls alone.
+func (l *lane) do(ctx context.Context, send redis.ProcessPipelineHook, alone func() error, cmds ...redis.Cmder) error {
+	defer l.calls.Add(-1)
+	if l.calls.Add(1) <= fewCalls && !l.forced {
+		return alone()
+	}
+	deadline, limited := ctx.Deadline()
+	bytes, fits := weigh(cmds)
+	if !limited || !fits || ctx.Err() != nil {
+		return alone()
+	}
+
+	c := newCall(cmds)
+	b, leads := l.join(c.cmds[:len(cmds)], bytes, deadline)
+	if leads {
+		runtime.Gosched() // the goroutines that are ready to run can join
+		l.close(b)
+		if len(b.cmds) == len(cmds) && !l.forced {
+			return alone()
+		}
+		// The batch outlives a leader that leaves. Dialers and credential providers get its values.
+		go b.run(context.WithoutCancel(ctx), send)
+	}
+	if err := l.wait(ctx, deadline, b, c); err != nil {
+		for _, cmd := range cmds {
+			cmd.SetErr(err)
+		}
+		return err
+	}
+	if c.mustGoAlone() {
+		return alone()
+	}
+	return c.deliver(cmds)
+}
+
+// join adds cmds to the open batch. If it has to open one, the caller leads that batch and must send it.
+func (l *lane) join(cmds []clone, bytes int, deadline time.Time) (b *batch, leads bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if leads = l.open == nil || l.open.bytes+bytes > maxBytes; leads {
+		expected := min(int(l.calls.Load()), maxBytes/bytes) * len(cmds)
+		l.open = &batch{cmds: make([]redis.Cmder, 0, expected), done: make(chan struct{})}
+	}
+	b = l.open
+	for i := range cmds {
+		b.cmds = append(b.cmds, &cmds[i])
+	}
+	b.bytes += bytes
+	if deadline.After(b.deadline) {
+		b.deadline = deadline
+	}
+	return b, leads
+}
+
+// close lets no more calls join b.
+func (l *lane) close(b *batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.open == b {
+		l.open = nil
+	}
+}
+
+func (b *batch) run(ctx context.Context, send redis.ProcessPipelineHook) {
+	defer close(b.done)
+	ctx, cancel := context.WithDeadline(ctx, b.deadline)
+	defer cancel()
+	_ = send(ctx, b.cmds) // each command has its own error
+}
+
+// wait returns nil when b has ended. It gives up where go-redis would for a single command: with the
+// error of ctx while the call has not been sent, and afterwards only at the deadline.
+func (l *lane) wait(ctx context.Context, deadline time.Time, b *batch, c *call) error {
+	select {
+	case <-b.done:
+		return nil
+	case <-ctx.Done():
+	}
+	if c.withdraw() {
+		return ctx.Err()
+	}
+	var expired <-chan time.Time
+	if l.obeysDeadlines {
+		expired = time.After(time.Until(deadline))
+	}
+	select {
+	case <-b.done:
+		return nil
+	case <-expired:
+		return os.ErrDeadlineExceeded // as from a connection: Redis may have executed the call
+	}
+}
