@@ -56,6 +56,7 @@ func (f *fleet) start(index int) (*process, error) {
 	}
 	spec, err := json.Marshal(workerSpec{
 		Index: index, Incarnation: f.oracle.incarnate(index), Oracle: f.addr, Redis: f.proxies[index].Addr(), Plant: f.config.plant,
+		Batch: f.config.batch,
 	})
 	if err != nil {
 		return nil, err

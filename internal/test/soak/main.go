@@ -26,6 +26,7 @@ import (
 type config struct {
 	length  time.Duration
 	workers int
+	batch   bool   // the workers use redispatterns.Batch
 	plant   string // kinds of violations that the workers commit, to test that they are found
 }
 
@@ -37,6 +38,7 @@ func main() {
 	var c config
 	flag.DurationVar(&c.length, "for", time.Minute, "how long the load and the faults last")
 	flag.IntVar(&c.workers, "workers", 3, "how many processes")
+	flag.BoolVar(&c.batch, "batch", false, "the workers use redispatterns.Batch")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

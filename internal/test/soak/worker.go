@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/batch"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
@@ -34,6 +35,7 @@ type workerSpec struct {
 	Index, Incarnation int
 	Oracle, Redis      string // addresses
 	Plant              string
+	Batch              bool
 }
 
 // A worker is a process that uses the packages.
@@ -59,19 +61,11 @@ func work(spec string) int {
 		fmt.Fprintln(os.Stderr, "soak worker:", err)
 		return 2
 	}
-	w.plain = redis.NewClient(&redis.Options{
-		Addr: w.Redis, ReadTimeout: 500 * time.Millisecond, WriteTimeout: 500 * time.Millisecond, DialerRetries: 1,
-	})
-	w.client = w.plain
-	if w.Index%2 == 1 { // half of the workers use this kind of client
-		ap, err := w.plain.AutoPipeline()
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "soak worker:", err)
-			return 2
-		}
-		defer ap.Close()
-		w.client = ap
+	if err := w.connect(); err != nil {
+		fmt.Fprintln(os.Stderr, "soak worker:", err)
+		return 2
 	}
+	defer w.plain.Close()
 
 	ctx, end := context.WithCancel(context.Background())
 	var loops sync.WaitGroup
@@ -92,6 +86,27 @@ func work(spec string) int {
 	loops.Wait()
 	w.beat(true)
 	return 0
+}
+
+// connect gives the workers different kinds of clients.
+func (w *worker) connect() (err error) {
+	options := &redis.Options{
+		Addr: w.Redis, ReadTimeout: 500 * time.Millisecond, WriteTimeout: 500 * time.Millisecond, DialerRetries: 1,
+	}
+	if w.Batch && w.Index < 2 { // as from Connect, which would fail if a worker starts during a fault
+		options.ContextTimeoutEnabled, options.PipelinePoolSize = true, -1
+	}
+	w.plain = redis.NewClient(options)
+	w.client = w.plain
+	switch odd := w.Index%2 == 1; {
+	case w.Batch && odd:
+		err = redispatterns.Batch(w.plain)
+	case w.Batch:
+		err = batch.Force(w.plain) // the load is too light for most calls to meet another
+	case odd:
+		w.client, err = w.plain.AutoPipeline()
+	}
+	return err
 }
 
 // repeat runs each op in a loop with short pauses, until ctx ends.
