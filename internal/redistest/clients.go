@@ -49,3 +49,15 @@ func Clients(t testing.TB) map[string]redispatterns.Client {
 	}
 	return all
 }
+
+// FillPool leaves n idle connections in the pool of c, as a burst of requests does.
+func FillPool(t testing.TB, c *redis.Client, n int) {
+	t.Helper()
+	for range n {
+		conn := c.Conn()
+		defer conn.Close() // after the loop, so that the connections differ
+		if err := conn.Ping(t.Context()).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -43,6 +43,25 @@ func Sentinels(t testing.TB, replicas int) *Sentinel {
 	return nil
 }
 
+// OneSentinel starts a sentinel that knows master as "mymaster". Alone it has no quorum, so it fails
+// over only if it is told to.
+func OneSentinel(t testing.TB, master *Process) *Process {
+	t.Helper()
+	host, port, err := net.SplitHostPort(master.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 3 { // another process may take a free port first
+		var p *Process
+		if p, err = startSentinel(host, port); err == nil {
+			t.Cleanup(p.Stop)
+			return p
+		}
+	}
+	t.Fatalf("start a sentinel: %v", err)
+	return nil
+}
+
 // Client returns a client of the current master, which is closed when the test ends.
 func (s *Sentinel) Client(t testing.TB, set ...func(*redis.FailoverOptions)) *redis.Client {
 	t.Helper()

@@ -36,6 +36,12 @@ func IsSingle(c Client) bool {
 	return ok
 }
 
+// IsCluster reports whether c is a cluster client, which follows redirections.
+func IsCluster(c Client) bool {
+	_, ok := c.(cluster)
+	return ok
+}
+
 // IsRing reports whether c is a Ring. A Ring has no slots: it selects a server by the text of a
 // key's hash tag.
 func IsRing(c Client) bool {
@@ -53,19 +59,6 @@ func IsAutoPipeliner(c Client) bool {
 func ReadsReplicas(c Client) bool {
 	cluster, ok := c.(cluster)
 	return ok && cluster.Options().ReadOnly
-}
-
-// ObeysDeadlines reports whether c ends a call at the deadline of its context.
-func ObeysDeadlines(c Client) bool {
-	switch c := c.(type) {
-	case single:
-		return c.Options().ContextTimeoutEnabled
-	case cluster:
-		return c.Options().ContextTimeoutEnabled
-	case ring:
-		return c.Options().ContextTimeoutEnabled
-	}
-	return false
 }
 
 // Reload makes a cluster client read the map of slots again, in the background. It does nothing for

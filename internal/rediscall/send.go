@@ -1,0 +1,79 @@
+package rediscall
+
+import (
+	"context"
+	"errors"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Process sends a command, and returns its error. It is for use in Repeat and RepeatUnexecuted.
+// A nil reply is redis.Nil itself, even if a hook has wrapped it, and no other error matches redis.Nil.
+func (c *Client) Process(ctx context.Context, cmd redis.Cmder) error {
+	err := c.Redis.Process(ctx, noRetry{cmd})
+	if err == nil {
+		err = cmd.Err() // an asynchronous client returns from Process before the reply has arrived
+	}
+	if err != nil {
+		err = c.translate(err)
+		cmd.SetErr(err)
+		c.suspectFailover(err)
+	}
+	return err
+}
+
+// Pipelined is like Process for several commands in one round trip. Afterwards each command has its
+// reply or an error. Pipelined returns the first error, but prefers a missing reply to an error reply.
+func (c *Client) Pipelined(ctx context.Context, cmds ...redis.Cmder) error {
+	if len(cmds) == 0 {
+		return nil
+	}
+	for _, cmd := range cmds {
+		cmd.SetErr(nil) // go-redis does not overwrite the error of an earlier attempt
+	}
+	_, err := c.Redis.Pipelined(ctx, func(p redis.Pipeliner) error {
+		first := cmds[0]
+		defer func() { cmds[0] = first }()
+		cmds[0] = noRetry{first}
+		return p.BatchProcess(ctx, cmds...) // which copies cmds, in one allocation
+	})
+	if err != nil && !stemsFrom(err, cmds) {
+		for _, cmd := range cmds { // a hook or a wrapper has failed the whole pipeline
+			cmd.SetErr(err)
+		}
+	}
+	var first error
+	for _, cmd := range cmds {
+		if cmd.Err() == nil {
+			continue
+		}
+		err := c.translate(cmd.Err())
+		if first == nil || (IsReply(first) && !IsReply(err)) {
+			first = err
+		}
+		if errors.Is(err, context.DeadlineExceeded) && !callerEnded(ctx) {
+			err = c.timedOut(err)
+		}
+		cmd.SetErr(err)
+	}
+	c.suspectFailover(first)
+	return first
+}
+
+// stemsFrom reports whether err is the error of one of cmds. Hooks may have wrapped either.
+func stemsFrom(err error, cmds []redis.Cmder) bool {
+	for _, cmd := range cmds {
+		for cause := cmd.Err(); cause != nil; cause = errors.Unwrap(cause) {
+			if errors.Is(err, cause) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// noRetry is a command that go-redis does not repeat. This package repeats commands itself, because
+// only then it knows what happened before.
+type noRetry struct{ redis.Cmder }
+
+func (noRetry) NoRetry() bool { return true }
