@@ -3,6 +3,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 4 * * 1" # Mondays
+  workflow_dispatch:
 permissions:
   contents: read
 
@@ -52,12 +55,42 @@ jobs:
         run: |
           for port in 7001 7002 7003; do
             docker run -d --network host ${{ matrix.image }} \
-              ${{ matrix.kind }}-server --port $port --cluster-enabled yes --save ""
+              ${{ matrix.kind }}-server --port "$port" --cluster-enabled yes --save ""
           done
           cli="docker run --rm --network host ${{ matrix.image }} ${{ matrix.kind }}-cli"
           for port in 7001 7002 7003; do
             timeout 30 sh -c "until $cli -p $port ping; do sleep 0.2; done"
           done
-          $cli --cluster create ${REDIS_CLUSTER_ADDRS//,/ } --cluster-yes
-          timeout 30 sh -c "until $cli -p 7001 cluster info | grep -q cluster_state:ok; do sleep 0.2; done"
+          IFS=, read -ra nodes <<<"$REDIS_CLUSTER_ADDRS"
+          $cli --cluster create "${nodes[@]}" --cluster-yes
+          for port in 7001 7002 7003; do
+            timeout 30 sh -c "until $cli -p $port cluster info | grep -q cluster_state:ok; do sleep 0.2; done"
+          done
       - run: go test ./...
+
+  # Users may build with a newer go-redis than go.mod requires. This job does not run for pull
+  # requests, so that a release of go-redis cannot block them.
+  newest-go-redis:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server
+      - run: go get github.com/redis/go-redis/v9@latest && go mod tidy
+      - run: go vet ./...
+      - run: go test ./...
+
+  actionlint:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: actionlint
