@@ -10,13 +10,15 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	handler, err := newAPI(rdb)
 	if err != nil {
 		log.Fatal(err)
@@ -24,7 +26,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newAPI(rdb *redis.Client) (http.Handler, error) {
+func newAPI(rdb redispatterns.Client) (http.Handler, error) {
 	limiter, err := ratelimit.NewSlidingCounter(rdb, "api", ratelimit.PerMinute(100), &ratelimit.Options{
 		OnFailure: ratelimit.FailLocal,
 		DenyCache: 10_000,
@@ -44,17 +46,4 @@ func warn(ctx context.Context, e ratelimit.Event) {
 	if e.Err != nil {
 		slog.WarnContext(ctx, "no decision from Redis", "limiter", e.Name, "err", e.Err)
 	}
-}
-
-// behindCDN returns the client's address as the CDN has seen it. Use it only if clients cannot pass
-// the CDN by.
-func behindCDN(r *http.Request) (string, error) {
-	address, err := netip.ParseAddr(r.Header.Get("CF-Connecting-IP"))
-	if err != nil {
-		return "", err
-	}
-	if address.Is6() {
-		return netip.PrefixFrom(address, 64).Masked().String(), nil
-	}
-	return address.String(), nil
 }

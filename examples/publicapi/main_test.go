@@ -33,14 +33,3 @@ func TestLimitWithoutRedis(t *testing.T) {
 	require.Equal(t, 100, allowed)
 	require.Equal(t, http.StatusOK, get("203.0.113.9"))
 }
-
-func TestAddressBehindCDN(t *testing.T) {
-	t.Parallel()
-	for header, want := range map[string]string{"203.0.113.7": "203.0.113.7", "2001:db8::7": "2001:db8::/64", "": ""} {
-		r := httptest.NewRequest(http.MethodGet, "/", nil)
-		r.Header.Set("CF-Connecting-IP", header)
-		key, err := behindCDN(r)
-		require.Equal(t, want, key)
-		require.Equal(t, want == "", err != nil)
-	}
-}

@@ -2,6 +2,7 @@ package grpclimit_test
 
 import (
 	"context"
+	"log/slog"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
@@ -13,19 +14,25 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-// Limit limits the calls of each user for each method.
-func Limit(l *ratelimit.Limiter) grpc.UnaryServerInterceptor {
+// Limit limits the calls of each user to each method. userOf is your authentication.
+func Limit(limiter *ratelimit.Limiter) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-		r, err := l.Allow(ctx, userOf(ctx)+" "+info.FullMethod)
+		result, err := limiter.Allow(ctx, userOf(ctx)+" "+info.FullMethod)
 		switch {
-		case err != nil || !r.Allowed && r.Source == ratelimit.FromFailurePolicy:
+		case err != nil:
+			slog.ErrorContext(ctx, "no rate-limit decision", "err", err)
 			return nil, status.Error(codes.Unavailable, "rate limiter unavailable")
-		case !r.Allowed:
-			s, _ := status.New(codes.ResourceExhausted, "rate limit exceeded").
-				WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(r.RetryAfter)})
-			return nil, s.Err()
+		case result.Allowed:
+			return handler(ctx, req)
+		case result.Source == ratelimit.FromFailurePolicy:
+			return nil, status.Error(codes.Unavailable, "rate limiter unavailable")
 		}
-		return handler(ctx, req)
+		denied := status.New(codes.ResourceExhausted, "rate limit exceeded")
+		detailed, err := denied.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(result.RetryAfter)})
+		if err != nil || result.RetryAfter == ratelimit.Never {
+			return nil, denied.Err()
+		}
+		return nil, detailed.Err()
 	}
 }
 

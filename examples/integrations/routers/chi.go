@@ -18,12 +18,13 @@ func withChi(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.H
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 		}
 	})
-	r.With(sessions.Require).Get("/me", func(w http.ResponseWriter, r *http.Request) {
+	r.With(sessions.RequireUser).Get("/me", func(w http.ResponseWriter, r *http.Request) {
 		sess, err := sessions.Get(r.Context())
 		if err != nil {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 			return
 		}
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write([]byte(sess.Data.Name))
 	})
 	return r

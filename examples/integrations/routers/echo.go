@@ -26,6 +26,6 @@ func withEcho(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.
 			return echo.NewHTTPError(http.StatusServiceUnavailable, "try again later")
 		}
 		return c.String(http.StatusOK, sess.Data.Name)
-	}, echo.WrapMiddleware(sessions.Require))
+	}, echo.WrapMiddleware(sessions.RequireUser))
 	return e
 }

@@ -34,7 +34,7 @@ func withGin(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.H
 			c.String(http.StatusServiceUnavailable, "try again later")
 		}
 	})
-	r.GET("/me", wrap(sessions.Require), func(c *gin.Context) {
+	r.GET("/me", wrap(sessions.RequireUser), func(c *gin.Context) {
 		sess, err := sessions.Get(c.Request.Context())
 		if err != nil {
 			c.String(http.StatusServiceUnavailable, "try again later")

@@ -8,9 +8,9 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/gin-gonic/gin"
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ratelimit"
 	"github.com/redispatterns/redispatterns/session"
 )
@@ -21,13 +21,14 @@ func TestRouters(t *testing.T) {
 		"chi": withChi, "echo": withEcho, "gin": withGin,
 	} {
 		t.Run(name, func(t *testing.T) {
-			rdb := redis.NewClient(&redis.Options{Addr: miniredis.RunT(t).Addr()})
+			rdb, err := redispatterns.Connect(t.Context(), miniredis.RunT(t).Addr())
+			require.NoError(t, err)
 			t.Cleanup(func() { _ = rdb.Close() })
-			store, err := session.New[User](rdb, nil)
+			store, err := session.New[User](rdb, &session.Options{UserField: "name"})
 			require.NoError(t, err)
 			sessions, err := session.NewManager(store, nil)
 			require.NoError(t, err)
-			limiter, err := ratelimit.NewSlidingWindow(rdb, "api", ratelimit.PerMinute(3), nil)
+			limiter, err := ratelimit.NewSlidingWindow(rdb, "api", ratelimit.PerMinute(5), nil)
 			require.NoError(t, err)
 			router := newRouter(limiter, sessions)
 			send := func(method, path, body string, cookies ...*http.Cookie) *httptest.ResponseRecorder {
@@ -40,6 +41,9 @@ func TestRouters(t *testing.T) {
 				return w
 			}
 			require.Equal(t, http.StatusUnauthorized, send("GET", "/me", "").Code)
+			guest := send("POST", "/login", "").Result().Cookies()
+			require.NotEmpty(t, guest)
+			require.Equal(t, http.StatusUnauthorized, send("GET", "/me", "", guest...).Code, "a session without a user")
 			login := send("POST", "/login", "name=alice")
 			require.Equal(t, http.StatusOK, login.Code)
 			me := send("GET", "/me", "", login.Result().Cookies()...)
