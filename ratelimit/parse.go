@@ -64,7 +64,7 @@ const (
 // These patterns match text that normalizeText has returned.
 const (
 	countSyntax     = `([-+]?[\d.,][\d.,_' ]*k?) ?`
-	nounSyntax      = `(?:requests?|reqs?|r|q|events?|calls?|hits?|tokens?)? ?`
+	nounSyntax      = `(?:requests?|reqs?|r|q|events?|calls?|hits?|attempts?|tokens?)? ?`
 	separatorSyntax = `(?:[/-]|per|p|every|each|in|an? ) ?`
 )
 
@@ -74,7 +74,7 @@ var (
 	startPattern = lazyRegexp(`(?i)^(.*?)[ ,;]+(?:starting|from)(?: at| on)?(?: the)? (.+)$`)
 	zonePattern  = lazyRegexp(`(?i)^(?:1 ?)?([a-z]+)(?:[ ,;]+(?:in )?(.+))?$`)
 	extraPattern = lazyRegexp(`^(.*?\pL)[ ,;]+(\pL.*)$`)
-	termPattern  = lazyRegexp(`^ ?([\d.,]*) ?(\pL+)`)
+	termPattern  = lazyRegexp(`^ ?([\d.,]*) ?(\pL+)(?:\.$)?`)
 
 	wholePattern   = lazyRegexp(`^(?:\d+(?:_\d+)*|[1-9]\d{0,2}(?:[,' ]\d{3})+)$`)
 	dottedPattern  = lazyRegexp(`^[1-9]\d{0,2}(?:\.\d{3})+$`)

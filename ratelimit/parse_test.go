@@ -29,11 +29,11 @@ func limitSpellings(t testing.TB) map[ratelimit.Limit][]string {
 	spellings := map[ratelimit.Limit][]string{}
 	add := func(limit ratelimit.Limit, texts ...string) { spellings[limit] = texts }
 	add(ratelimit.PerMinute(100), "100/min", "100/m", "100 per minute", "100-M", "100 - M", "100r/m", "100 rpm", "100 a minute",
-		"100 requests / 1 min", "100perminute", "100/60s", "100/1m0s", "１００／ｍｉｎ", `"100/min"`, "0100/mins")
+		"100 requests / 1 min", "100perminute", "100/60s", "100/1m0s", "１００／ｍｉｎ", `"100/min"`, "0100/mins", "100/min.")
 	add(ratelimit.PerSecond(10), "10/s", "10r/s", "10 req/sec", "10-S", "10qps", "10 every second", "10/1000ms", "10/1000000µs")
 	add(ratelimit.PerHour(0), "0/hour", "0-H", "0 an hour", "0/hr")
 	add(perDay(10_000), "10000/day", "10,000/day", "10_000/d", "10 000/24h", "10'000-D", "10k/day")
-	add(ratelimit.Limit{Events: 5, Per: 15 * time.Minute}, "5/15m", "5 per 15 minutes", "5 in 15min", "5/0.25h")
+	add(ratelimit.Limit{Events: 5, Per: 15 * time.Minute}, "5/15m", "5 per 15 minutes", "5 attempts in 15min", "5/0.25h")
 	add(ratelimit.Limit{Events: 5, Per: 36 * time.Hour}, "5/36h", "5/1.5 days", "5/1d12h", "5/1 day 12 hours")
 	add(ratelimit.Limit{Events: 5, Per: 7 * 24 * time.Hour}, "5/7d", "5/week", "5/1w")
 	add(ratelimit.Limit{Events: 5, Per: 1001 * time.Millisecond}, "5/1.001s")
