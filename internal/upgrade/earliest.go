@@ -1,0 +1,131 @@
+package upgrade
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"regexp"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+var (
+	//go:embed stage.lua
+	stageLua    string
+	stageScript = redis.NewScript(stageLua)
+)
+
+// stagingTTL is how long the unfinished copy of a board outlives a killed run.
+const stagingTTL = time.Hour
+
+func (b board) stagedKey() string     { return b.beside("upgrade") }
+func (b board) stagedNumbers() string { return b.beside("upgradenumbers") }
+
+func matches(pattern *regexp.Regexp, name string) bool {
+	return pattern != nil && pattern.MatchString(name)
+}
+
+// unpack converts an EarliestFirst board. It builds a copy in chunks, and swaps that in with the
+// transaction that deletes the packing record. So no score is unpacked twice. The trace is the
+// result of format2Trace.
+func (u *upgrader) unpack(ctx context.Context, tx *transaction, b board, p packing, trace string) (string, error) {
+	p.lowestFirst = matches(u.LowestFirst, b.name)
+	if err := u.checkPacked(ctx, tx, b, p, trace); err != nil {
+		return "", err
+	}
+	change := "unpack the scores, " + p.order()
+	if b.isWindow() {
+		change = fmt.Sprintf("%s, and %s", change, moveTo(b.newKey()))
+	}
+	if !u.Apply {
+		return change, nil
+	}
+	hasNumbers, err := u.stage(ctx, tx, b, p)
+	if err != nil {
+		return "", err
+	}
+	expires := tx.expires[b.oldKey()]
+	return change, tx.commit(ctx, func(pipe redis.Pipeliner) {
+		install := func(staged, key string) {
+			pipe.Rename(ctx, staged, key)
+			if expires < 0 {
+				pipe.Persist(ctx, key)
+			} else {
+				pipe.Do(ctx, "pexpireat", key, expires)
+			}
+		}
+		pipe.Unlink(ctx, b.oldKey(), b.oldPacking()) // RENAME would block Redis while it frees the board
+		install(b.stagedKey(), b.newKey())
+		if hasNumbers {
+			install(b.stagedNumbers(), b.beside("numbers"))
+		}
+		registerWindow(ctx, pipe, b, expires)
+	})
+}
+
+// checkPacked returns an ambiguity if unpacking might destroy scores or reverse ties.
+func (u *upgrader) checkPacked(ctx context.Context, tx *transaction, b board, p packing, trace string) error {
+	s := survey{packing: p}
+	err := u.eachChunk(ctx, tx, b.oldKey(), "checked", p.lowestFirst, func(rows []redis.Z) error {
+		for _, row := range rows {
+			if err := s.add(row.Member.(string), row.Score); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil || matches(u.Unmixed, b.name) {
+		return err
+	}
+	now, err := tx.Time(ctx).Result()
+	if err != nil {
+		return err
+	}
+	if err := s.checkTimes(now); err != nil {
+		return err
+	}
+	recordExpires := tx.expires[b.oldPacking()]
+	switch {
+	case b.isWindow(): // format 2 writes windows under other keys
+		return nil
+	case trace != "":
+		return ambiguous("both formats have written it: %q exists", trace)
+	case recordExpires >= 0 && tx.expires[b.oldKey()] > recordExpires+time.Second.Milliseconds():
+		return ambiguous("both formats have written it: its TTL was renewed without that of %q", b.oldPacking())
+	}
+	return s.checkSmall()
+}
+
+// stage writes the converted copy of a board, and adds it to the watched keys.
+func (u *upgrader) stage(ctx context.Context, tx *transaction, b board, p packing) (hasNumbers bool, err error) {
+	staged := []string{b.stagedKey(), b.stagedNumbers()}
+	// What a killed run has left may be outdated, or in the other order.
+	if err := tx.Unlink(ctx, staged...).Err(); err != nil {
+		return false, err
+	}
+	n := numberer{lowestFirst: p.lowestFirst}
+	err = u.eachChunk(ctx, tx, b.oldKey(), "converted", p.lowestFirst, func(rows []redis.Z) error {
+		args := []any{stagingTTL.Milliseconds()}
+		for _, row := range rows {
+			score, _ := p.unpack(row.Score)
+			args = append(args, score, n.number(row.Member.(string), score), row.Member)
+		}
+		return stageScript.Run(ctx, tx, staged, args...).Err()
+	})
+	if err != nil {
+		return false, err
+	}
+	if err := tx.Watch(ctx, staged...).Err(); err != nil {
+		return false, err
+	}
+	pipe := tx.Pipeline()
+	members, numbered := pipe.ZCard(ctx, b.stagedKey()), pipe.HLen(ctx, b.stagedNumbers())
+	if _, err := pipe.Exec(ctx); err != nil {
+		return false, err
+	}
+	if members.Val() != n.members || numbered.Val() != n.numbered {
+		return false, redis.TxFailedErr // the copy was evicted, or a second run has reset it
+	}
+	return n.numbered > 0, nil
+}
