@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"regexp"
+	"time"
+
+	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/upgrade"
+)
+
+const upgradeUsage = `Usage: redispatterns upgrade -url URL [-apply] [flags]
+
+Upgrade converts the data of release 0054270 (format 1). Run it after the old
+processes have stopped and before the new ones start. It is safe to interrupt
+and to run again. See docs/upgrading.md.
+
+The exit status is 1 if ambiguous keys were left alone, and 2 for other errors.
+
+`
+
+// runUpgrade runs the upgrade command and returns its exit status.
+func runUpgrade(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	var opts upgrade.Options
+	flags := upgradeFlags(&opts, stderr)
+	url := flags.String("url", "", "the `URL` of Redis, or host:port")
+	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
+		return 0
+	} else if err != nil {
+		return 2
+	}
+	fail := func(problem any) int {
+		fmt.Fprintln(stderr, "upgrade:", problem)
+		return 2
+	}
+	if flags.NArg() > 0 { // not printed: it may be a URL with a password
+		return fail("an argument has no flag: give the URL with -url, and repeat the flag for each prefix")
+	}
+	if *url == "" {
+		return fail("-url is required")
+	}
+	if err := opts.Validate(); err != nil {
+		return fail(err)
+	}
+	client, err := redispatterns.Connect(ctx, *url)
+	if err != nil {
+		return fail(err)
+	}
+	defer client.Close()
+
+	opts.Report = func(o upgrade.Outcome) {
+		if o.Ambiguous {
+			o.Detail = "LEFT ALONE: " + o.Detail
+		}
+		fmt.Fprintf(stdout, "%q: %s\n", o.Key, o.Detail)
+	}
+	var shown time.Time
+	opts.Progress = func(line string) {
+		if time.Since(shown) >= time.Second {
+			shown = time.Now()
+			fmt.Fprintln(stderr, line)
+		}
+	}
+	summary, err := upgrade.Run(ctx, client, opts)
+	if err != nil {
+		return fail(fmt.Sprintf("%v\nThe run is incomplete. Repeat the command to continue.", err))
+	}
+	for _, prefix := range summary.UnusedPrefixes {
+		fmt.Fprintf(stderr, "warning: no key has the prefix %q\n", prefix)
+	}
+	result := "%d to convert, %d left alone. Nothing was changed: add -apply to convert.\n"
+	if opts.Apply {
+		result = "%d converted, %d left alone.\n"
+	}
+	fmt.Fprintf(stdout, result, summary.Converted, summary.Ambiguous)
+	if summary.Ambiguous > 0 {
+		return 1
+	}
+	return 0
+}
+
+// upgradeFlags returns the flags that fill in opts.
+func upgradeFlags(opts *upgrade.Options, stderr io.Writer) *flag.FlagSet {
+	flags := flag.NewFlagSet("upgrade", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	flags.Usage = func() {
+		fmt.Fprint(stderr, upgradeUsage)
+		flags.PrintDefaults()
+	}
+	prefixes := func(list *[]string, name, usage string) {
+		flags.Func(name, usage+" (repeatable)", func(prefix string) error {
+			*list = append(*list, prefix)
+			return nil
+		})
+	}
+	pattern := func(compiled **regexp.Regexp, name, usage string) {
+		flags.Func(name, usage, func(expr string) (err error) {
+			switch {
+			case *compiled != nil:
+				return errors.New("given twice: join the patterns with |")
+			case expr == "":
+				return errors.New("the pattern is empty: use . for all boards, or omit the flag for none")
+			}
+			*compiled, err = regexp.Compile(expr)
+			return err
+		})
+	}
+	flags.BoolVar(&opts.Apply, "apply", false, "convert the data instead of printing the plan")
+	prefixes(&opts.Boards, "boards", "the `PREFIX` of leaderboards, such as ranking:")
+	prefixes(&opts.Limits, "limits", "the `PREFIX` of rate limits, such as ratelimit:")
+	prefixes(&opts.Locks, "locks", "the `PREFIX` of locks, such as lock:")
+	prefixes(&opts.PersistentSessions, "persistent-sessions", "the `PREFIX` of sessions with persistent cookies, such as session:")
+	pattern(&opts.LowestFirst, "lowest-first", "a `REGEXP` for the names of ascending boards, without their prefix")
+	pattern(&opts.Unmixed, "unmixed", "a `REGEXP` for the names of EarliestFirst boards to convert despite signs of format 2")
+	return flags
+}
