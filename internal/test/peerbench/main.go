@@ -11,11 +11,13 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -52,22 +54,25 @@ func waiter() {
 
 // short has the values that -short gives to other flags.
 var short = map[string]string{
-	"rounds": "12", "handoff": "300ms", "keys": "1000", "boards": "100000",
+	"time": "2s", "handoff": "250ms", "keys": "1000",
 }
 
 func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags := flag.NewFlagSet("peerbench", flag.ContinueOnError)
 	flags.SetOutput(progress)
 	var (
-		which   = flags.String("run", "all", "scenarios: lock, ratelimit, session, ranking or all, comma-separated")
-		isShort = flags.Bool("short", false, "a run of under three minutes: fewer operations, one board, one table less")
+		which   = flags.String("run", "all", "scenarios: lock, ratelimit, session, ranking, http or all, comma-separated")
+		isShort = flags.Bool("short", false, "a run of under three minutes: fewer rounds, one table less")
 		addr    = flags.String("addr", "", "measure this server, host:port or redis://user:password@host:port/db; its database must be empty, and is emptied")
-		ops     = flags.Int("n", 100, "operations per contender and round, at least ten for each of several goroutines")
-		workers = flags.String("c", "1,32", "goroutines; a comma-separated list gives a table each")
-		rounds  = flags.Int("rounds", 120, "interleaved rounds (lock/handoff: at most 5, they are long)")
-		handoff = flags.Duration("handoff", 1500*time.Millisecond, "length of a lock/handoff round of one contender")
+		ops     = flags.Int("n", 100, "operations per contender and round, at least 30 for each of several goroutines")
+		workers = flags.String("c", "1,64", "goroutines; a comma-separated list gives a table each")
+		rounds  = flags.Int("rounds", 200, "most interleaved rounds of a table (lock/handoff: at most 5, they are long)")
+		handoff = flags.Duration("handoff", 600*time.Millisecond, "length of a lock/handoff round of one contender")
 		keys    = flags.Int("keys", 10_000, "clients in the ratelimit tables")
-		boards  = flags.String("boards", "1000,100000,1000000", "ranking board sizes")
+		boards  = flags.String("boards", "100000", "ranking board sizes")
+		length  = flags.Duration("time", 9*time.Second, "time after which a table begins no further round; 0 for no limit")
+		table   = flags.String("table", "", "run only the tables whose title contains this")
+		profile = flags.String("cpuprofile", "", "write a CPU profile to this file")
 		only    = flags.String("only", "", "run only the contenders whose name contains this (references always run)")
 		procs   = flags.Bool("processes", true, "lock/handoff also with a process for each waiter")
 		chart   = flags.String("chart", "", "draw the most important ratios into this SVG file")
@@ -126,13 +131,24 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	if *addr != "" {
 		where = "at " + server.Addr
 	}
-	fmt.Fprintf(out, "peerbench %s: %s, %s %s, %d CPUs, %d operations x %d interleaved rounds, %s\n", strings.Join(args, " "),
-		runtime.Version(), version, where, runtime.NumCPU(), *ops, *rounds, time.Now().UTC().Format("2006-01-02 15:04 UTC"))
+	fmt.Fprintf(out, "peerbench %s: %s, go-redis %s, %s %s, %d CPUs (%s), %s\n", strings.Join(args, " "), runtime.Version(),
+		redis.Version(), version, where, runtime.NumCPU(), processor(), time.Now().UTC().Format("2006-01-02 15:04 UTC"))
+	if *profile != "" {
+		file, err := os.Create(*profile)
+		if err != nil {
+			return fmt.Errorf("-cpuprofile: %w", err)
+		}
+		defer file.Close()
+		if err := pprof.StartCPUProfile(file); err != nil {
+			return fmt.Errorf("-cpuprofile: %w", err)
+		}
+		defer pprof.StopCPUProfile()
+	}
 	began := time.Now()
 	r := &bench.Run{
 		Options: bench.Options{
 			Ops: *ops, Workers: levels, Rounds: *rounds, Handoff: *handoff, Processes: *procs, Keys: *keys,
-			Boards: sizes, Only: *only, Short: *isShort,
+			Boards: sizes, Time: *length, Table: *table, Only: *only, Short: *isShort,
 			Progress: func(format string, args ...any) {
 				if !*quiet {
 					fmt.Fprintf(progress, "%6.1fs  "+format+"\n", append([]any{time.Since(began).Seconds()}, args...)...)
@@ -151,6 +167,17 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	}
 	r.Progress("done")
 	return nil
+}
+
+// processor returns the model of the CPU where Linux tells it, and otherwise the architecture.
+func processor() string {
+	info, _ := os.ReadFile("/proc/cpuinfo")
+	for line := range strings.Lines(string(info)) {
+		if name, model, _ := strings.Cut(line, ":"); strings.TrimSpace(name) == "model name" {
+			return strings.TrimSpace(model)
+		}
+	}
+	return runtime.GOARCH
 }
 
 // open starts a server or connects to the one at addr. stop removes everything.

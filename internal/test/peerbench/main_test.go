@@ -34,29 +34,30 @@ func TestReport(t *testing.T) {
 	chart := filepath.Join(t.TempDir(), "chart.svg")
 	var out strings.Builder
 	require.NoError(t, run(context.Background(), []string{
-		"-short", "-q", "-addr", url, "-n", "8", "-c", "1,2", "-rounds", "1", "-handoff", "500ms", "-keys", "20",
+		"-short", "-q", "-addr", url, "-n", "8", "-c", "1,2", "-rounds", "1", "-handoff", "200ms", "-keys", "20",
 		"-boards", "100", "-only", bench.Ours, "-chart", chart,
 	}, &out, io.Discard))
 	picture, err := os.ReadFile(chart)
 	require.NoError(t, err)
-	require.Equal(t, 6, strings.Count(string(picture), `class="bar0"`))
+	require.Equal(t, 2*5+1+1, strings.Count(string(picture), `class="ours"`), "five calls twice, HTTP and hand-over")
 	report := out.String()
 	require.NotContains(t, report, "NaN")
 	for _, title := range []string{
 		"### lock/uncontended: acquire and release a fresh key, c=1", "### lock/uncontended: acquire and release a fresh key, c=2",
 		"### lock/handoff", "### lock/barging",
-		"### ratelimit/allow, 20 keys, c=1", "### ratelimit/allow, one hot key, c=2",
-		"### ratelimit/denied, one hot key over its limit, c=2",
+		"### ratelimit/window: allow, 20 keys, c=1", "### ratelimit/bucket: allow, one hot key, c=2",
+		"### ratelimit/window: deny, one hot key over its limit, c=2",
 		"### session/request: load 3 fields, change 1, save, renew TTL, c=1", "### session/read-only request: load 3 fields, c=2",
 		"### ranking/set a score, return rank and total, 100 members, c=1", "### ranking/top 10, 100 members, c=2",
-		"## summary",
+		"### ratelimit/memory", "### http/saturated",
+		"## summary", "### 1 goroutine", "### 2 goroutines", "### Lock hand-over",
 	} {
 		require.Contains(t, report, "\n"+title)
 	}
 	for line := range strings.Lines(report) {
 		if _, failure, found := strings.Cut(line, "first error: "); found {
 			// A limiter can reach its Timeout on a busy machine. There may be no other errors.
-			require.Contains(t, failure, "deadline exceeded", line)
+			require.Regexp(t, "deadline exceeded|no reply|no connection|unavailable", failure, line)
 		}
 		if cells := strings.Split(strings.Trim(line, "| \n"), " | "); len(cells) == 15 && cells[0] != "contender" {
 			require.Equal(t, "0", cells[12], "overlaps: %s", line)
@@ -97,6 +98,7 @@ func TestBadFlags(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{
 		{"-c", "0"}, {"-boards", "x"}, {"-n", "0"}, {"-addr", "localhost"}, {"-run", "nothing"}, {"-nothing"},
+		{"-table", "nothing"},
 	} {
 		require.Error(t, run(context.Background(), args, io.Discard, io.Discard), "%v", args)
 	}

@@ -44,6 +44,9 @@ func TestParseAddr(t *testing.T) {
 		got, err := ParseAddr(in)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
+		got, err = ParseAddr(want.URL())
+		require.NoError(t, err)
+		require.Equal(t, want, got)
 	}
 	for _, in := range []string{"localhost", "rediss://cache:6379", "redis://cache/x"} {
 		_, err := ParseAddr(in)
@@ -88,8 +91,8 @@ func TestRatios(t *testing.T) {
 	require.Equal(t, []float64{0.5, 1, 3}, ratios(a, b, rate))
 
 	r := newRun(t)
-	pause := func(d time.Duration) func(int, int) error {
-		return func(int, int) error { time.Sleep(d); return nil }
+	pause := func(d time.Duration) func(context.Context, int, int) error {
+		return func(context.Context, int, int) error { time.Sleep(d); return nil }
 	}
 	rows, err := r.closedLoop(1, []work{
 		{about: about{name: "plain", ref: true}, op: pause(20 * time.Millisecond)},
@@ -104,6 +107,20 @@ func TestRatios(t *testing.T) {
 	require.Equal(t, 1.0, rows[1].merged)
 	require.Zero(t, rows[2].merged)
 	require.Less(t, rows[3].merged, rows[3].ratio)
+}
+
+func TestEachCallHasAFreshContext(t *testing.T) {
+	seen := map[context.Context]bool{}
+	w := work{op: func(ctx context.Context, _, _ int) error { seen[ctx] = true; return ctx.Err() }}
+	calls := watch(1)
+	defer calls.stop()
+	for i := range 3 {
+		require.NoError(t, calls.do(w, 0, i))
+	}
+	require.Len(t, seen, 3)
+	for ctx := range seen {
+		require.ErrorIs(t, ctx.Err(), context.Canceled)
+	}
 }
 
 func newRun(t *testing.T) *Run {
@@ -127,7 +144,7 @@ func TestCounters(t *testing.T) {
 	defer client.Close()
 
 	call := []string{"EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('INCR', KEYS[1])", "1", "k"}
-	w := work{op: func(int, int) error {
+	w := work{op: func(context.Context, int, int) error {
 		_, err := client.Do(call...)
 		return err
 	}}
@@ -141,12 +158,12 @@ func TestCounters(t *testing.T) {
 
 	var nothing sample
 	for range 5 { // the runtime can allocate in between
-		if nothing, err = r.chunk(work{op: func(int, int) error { return nil }}, 1, 1000); nothing.allocs < 0.1 {
+		if nothing, err = r.chunk(work{op: func(context.Context, int, int) error { return nil }}, 1, 1000); nothing.allocs < 2.1 {
 			break
 		}
 	}
 	require.NoError(t, err)
-	require.Less(t, nothing.allocs, 0.1)
+	require.Less(t, nothing.allocs, 2.1, "only the context")
 
 	seen, err := r.count(w, 1, ops)
 	require.NoError(t, err)

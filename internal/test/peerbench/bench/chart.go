@@ -2,21 +2,16 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"html"
 	"slices"
-	"strings"
 )
 
-// pictured has the groups of the chart: the beginning of a table's title, the contender of this library
-// in it, and how the names of comparable ones begin.
-var pictured = []struct{ title, work, ours, peers string }{
-	{"acquire and release a free lock", "lock/uncontended", Ours, ""},
-	{"allow a request (fixed window)", "ratelimit/allow, one", Ours + " FixedWindow", "ulule"},
-	{"allow a request (token bucket)", "ratelimit/allow, one", Ours + " TokenBucket", "redis_rate"},
-	{"read a session", "session/read-only", Ours, ""},
-	{"change and save a session", "session/request", Ours, ""},
-	{"set a score and return the rank", "ranking/set", Ours, ""},
+// A panel has groups of bars with one scale, on which the reference is 1.
+type panel struct {
+	title  string
+	groups []group
 }
 
 // A group has the bars for one kind of work.
@@ -25,71 +20,104 @@ type group struct {
 	bars  []bar
 }
 
-// A bar is the speed of a library relative to commands written by hand.
+// A bar is a speed relative to the reference. It is left out if it is 0.
 type bar struct {
-	name  string
-	ratio float64
+	class, text string
+	ratio       float64
 }
 
 const (
-	chartWidth  = 760
-	chartLeft   = 250 // of the bars
-	chartOne    = 320 // length of a bar that is as fast as commands written by hand
-	groupHeight = 52
+	chartWidth = 760
+	chartLeft  = 170 // of the bars
+	longestBar = 370
+	barHeight  = 15 // with its gap
 )
 
-// picture adds the groups that belong to a table, unless the chart has them from a table with fewer
-// goroutines. It leaves out clients that merge commands.
-func (p *Report) picture(what string, rows []row) {
-	for _, g := range pictured {
-		if !strings.HasPrefix(what, g.work) || slices.ContainsFunc(p.chart, func(o group) bool { return o.title == g.title }) {
+func (p *Report) throughputPanel(workers int) panel {
+	of := func(class, name string, r row) bar { return bar{class, fmt.Sprintf("%.2f %s", r.ratio, name), r.ratio} }
+	out := panel{title: goroutines(workers) + ": throughput relative to hand-written go-redis (dashed)"}
+	for _, c := range p.comparisons(workers) {
+		if !c.charted {
 			continue
 		}
-		var own, peer bar
-		for _, r := range rows {
-			switch {
-			case r.ref || r.merges:
-			case r.name == g.ours:
-				own = bar{Ours, r.ratio}
-			case !ours(r.name) && strings.HasPrefix(r.name, g.peers) && r.ratio > peer.ratio:
-				name, _, _ := strings.Cut(r.name, ",")
-				peer = bar{name, r.ratio}
-			}
+		bars := []bar{of("ours", Ours, c.plain)}
+		if workers > 1 {
+			bars = append(bars, of("batch", Ours+WithBatch, c.batched))
 		}
-		bars := []bar{own}
-		if peer.name != "" {
-			bars = append(bars, peer)
+		if len(c.peers) > 0 {
+			bars = append(bars, of("peer", library(c.peers[0].name), c.peers[0]))
 		}
-		p.chart = append(p.chart, group{g.title, bars})
+		out.groups = append(out.groups, group{c.title, bars})
 	}
+	return out
+}
+
+// handoffPanel has the fastest variant of each other library.
+func (p *Report) handoffPanel() panel {
+	g, drawn := group{title: "release to next holder"}, map[string]bool{}
+	fastestFirst := func(a, b handoffResult) int { return cmp.Compare(a.p50, b.p50) }
+	for _, h := range slices.SortedFunc(slices.Values(p.handoffs), fastestFirst) {
+		name, class := library(h.name), "peer"
+		if h.ref || h.vsFloor == 0 || drawn[name] || (name == Ours && h.name != Ours) {
+			continue
+		}
+		if name == Ours {
+			class = "ours"
+		}
+		drawn[name] = true
+		g.bars = append(g.bars, bar{class, fmt.Sprintf("%.2f ms %s", h.p50, name), 1 / h.vsFloor})
+	}
+	return panel{"Lock hand-over: median speed relative to BLPOP (dashed)", []group{g}}
+}
+
+// draw draws the panel below top, and returns where it ends.
+func (p panel) draw(b *bytes.Buffer, top int) int {
+	largest := 1.0
+	for _, g := range p.groups {
+		for _, bar := range g.bars {
+			largest = max(largest, bar.ratio)
+		}
+	}
+	unit := longestBar / largest
+	fmt.Fprintf(b, `<text x="16" y="%d" font-weight="600">%s</text>`+"\n", top+24, html.EscapeString(p.title))
+	y := top + 40
+	for _, g := range p.groups {
+		fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">%s</text>`+"\n", chartLeft-12, y+11, html.EscapeString(g.title))
+		for _, bar := range g.bars {
+			if bar.ratio == 0 {
+				continue
+			}
+			fmt.Fprintf(b, `<rect class="%s" x="%d" y="%d" width="%.1f" height="12" rx="2"/>`+"\n", bar.class, chartLeft, y, bar.ratio*unit)
+			fmt.Fprintf(b, `<text class="small" x="%d" y="%d">%s</text>`+"\n", chartLeft+longestBar+16, y+11, html.EscapeString(bar.text))
+			y += barHeight
+		}
+		y += 10
+	}
+	fmt.Fprintf(b, `<path class="one" d="M%.1f %dV%d"/>`+"\n", chartLeft+unit, top+34, y-6)
+	return y
 }
 
 // Chart draws the speed of this library and of the fastest other one as an SVG picture.
 func (p *Report) Chart() []byte {
 	var b bytes.Buffer
-	height := 64
-	for _, g := range p.chart {
-		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text>`+"\n", chartLeft-12, height+22, html.EscapeString(g.title))
-		for i, bar := range g.bars {
-			y, length := height+18*i, int(bar.ratio*chartOne)
-			fmt.Fprintf(&b, `<rect class="bar%d" x="%d" y="%d" width="%d" height="14" rx="2"/>`+"\n", i, chartLeft, y, length)
-			fmt.Fprintf(&b, `<text class="small" x="%d" y="%d">%.2f %s</text>`+"\n", chartLeft+chartOne+24, y+11, bar.ratio, html.EscapeString(bar.name))
-		}
-		height += groupHeight
+	height := 0
+	for _, workers := range p.levels() {
+		height = p.throughputPanel(workers).draw(&b, height)
 	}
-	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="system-ui, sans-serif" font-size="14" role="img">
-<title>Speed relative to the same commands written by hand</title>
+	if len(p.handoffs) > 0 {
+		height = p.handoffPanel().draw(&b, height)
+	}
+	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" font-family="system-ui, sans-serif" font-size="14" role="img">
+<title>Speed relative to hand-written go-redis; a longer bar is faster</title>
 <style>
 text { fill: #24292f } .small { font-size: 12px } .back { fill: #fff } .one { stroke: #57606a; stroke-dasharray: 4 3 }
-.bar0 { fill: #0969da } .bar1 { fill: #c4cbd3 }
+.ours { fill: #0969da } .batch { fill: #1a7f37 } .peer { fill: #c4cbd3 }
 @media (prefers-color-scheme: dark) {
-  text { fill: #e6edf3 } .back { fill: #0d1117 } .one { stroke: #9198a1 } .bar0 { fill: #4493f8 } .bar1 { fill: #59636e }
+  text { fill: #e6edf3 } .back { fill: #0d1117 } .one { stroke: #9198a1 }
+  .ours { fill: #4493f8 } .batch { fill: #3fb950 } .peer { fill: #59636e }
 }
 </style>
-<rect class="back" width="%d" height="%d"/>
-<text x="%d" y="24" font-weight="600">Speed relative to the same commands written by hand</text>
-<text class="small" x="%d" y="46" text-anchor="middle">1.00 by hand</text>
-<line class="one" x1="%d" x2="%d" y1="52" y2="%d"/>
-%s</svg>
-`, chartWidth, height, chartWidth, height, 16, chartLeft+chartOne, chartLeft+chartOne, chartLeft+chartOne, height-8, b.Bytes())
+<rect class="back" width="%[1]d" height="%[2]d"/>
+%[3]s</svg>
+`, chartWidth, height, b.Bytes())
 }

@@ -151,6 +151,12 @@ func (c *Control) Flush() error {
 	return err
 }
 
+// Memory returns the bytes that the server has allocated.
+func (c *Control) Memory() (int64, error) {
+	text, err := c.Do("INFO", "memory")
+	return infoInt(text, "used_memory"), err
+}
+
 // Keys returns the number of keys in the database.
 func (c *Control) Keys() (int64, error) {
 	text, err := c.Do("DBSIZE")

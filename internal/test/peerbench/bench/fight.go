@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
 )
 
 const (
@@ -37,8 +39,10 @@ func (t *turns) failed(err error) {
 func contend(ctx context.Context, l Locker, key string, entered, pause func()) turns {
 	var t turns
 	for ctx.Err() == nil {
-		held, err := l.Lock(ctx, key)
+		call, cancel := context.WithCancel(ctx)
+		held, err := l.Lock(call, key)
 		if err != nil {
+			cancel()
 			if ctx.Err() == nil {
 				t.failed(err)
 			}
@@ -48,7 +52,9 @@ func contend(ctx context.Context, l Locker, key string, entered, pause func()) t
 		entered()
 		time.Sleep(handoffHold)
 		t.Holds = append(t.Holds, hold{from, time.Now().UnixNano()})
-		if err := held.Unlock(context.Background()); err != nil {
+		err = redistest.Fresh(held.Unlock)
+		cancel()
+		if err != nil {
 			t.failed(err)
 		}
 		pause()

@@ -55,6 +55,9 @@ func (r *Run) lockHandoff(mode handoffMode) error {
 		if f := slices.IndexFunc(entrants, func(o entrant) bool { return o.Floor && o.apart == e.apart }); f >= 0 {
 			p50, p99 = row.p50/rows[f].p50, row.p99/rows[f].p99
 		}
+		if mode.stepOut && !mode.shared && !e.apart {
+			r.Out.handoffs = append(r.Out.handoffs, handoffResult{e.about(), row, p50})
+		}
 		lines = append(lines, []string{
 			label(e.name(), e.Ref), fmt.Sprintf("%.1f", row.rate), fmt.Sprintf("%.2f", row.ratio),
 			fmt.Sprintf("%.2f", row.p50), orDash("%.2f", p50),

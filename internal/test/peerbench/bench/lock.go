@@ -7,10 +7,7 @@ import (
 	"time"
 )
 
-const (
-	lockTTL  = 8 * time.Second
-	lockWait = 5 * time.Second // some contenders can stall
-)
+const lockTTL = 8 * time.Second
 
 func (r *Run) lock() error {
 	for _, c := range r.Workers {
@@ -23,7 +20,7 @@ func (r *Run) lock() error {
 		{title: "lock/handoff, 8 waiters in one process with one shared client; the releaser steps out", stepOut: true, shared: true},
 		{title: "lock/barging, 8 waiters, a client each; the releaser asks again at once"},
 	} {
-		if m.shared && r.Short {
+		if (m.shared && r.Short) || !r.wants(m.title) {
 			continue
 		}
 		if err := r.lockHandoff(m); err != nil {
@@ -43,20 +40,10 @@ func (r *Run) lockUncontended(workers int) error {
 		contender++
 		prefix, serial := fmt.Sprintf("job:%02d:", contender), 0
 		var keys [][]string
-		ctx, cancel := make([]context.Context, workers), make([]func(), workers) // one for each goroutine, to avoid contention
-		end := func() {
-			for _, c := range cancel {
-				if c != nil {
-					c()
-				}
-			}
-		}
 		return work{
 			prepare: func(ops int) error {
-				end()
 				keys = make([][]string, workers)
 				for g := range keys {
-					ctx[g], cancel[g] = context.WithTimeout(context.Background(), lockWait)
 					for range ops / workers {
 						serial++
 						keys[g] = append(keys[g], prefix+strconv.Itoa(serial))
@@ -64,17 +51,14 @@ func (r *Run) lockUncontended(workers int) error {
 				}
 				return nil
 			},
-			op: func(g, i int) error {
-				h, err := l.Lock(ctx[g], keys[g][i])
+			op: func(ctx context.Context, g, i int) error {
+				h, err := l.Lock(ctx, keys[g][i])
 				if err != nil {
 					return err
 				}
-				return h.Unlock(ctx[g])
+				return h.Unlock(ctx)
 			},
-			close: func() error {
-				end()
-				return l.Close()
-			},
+			close: l.Close,
 		}, nil
 	})
 }

@@ -16,10 +16,12 @@ type Options struct {
 	Ops       int           // operations per contender and round, at least minShare per goroutine
 	Workers   []int         // numbers of goroutines
 	Rounds    int           // interleaved rounds, each in a random order
+	Time      time.Duration // after which a table begins no further round; 0 for no limit
 	Handoff   time.Duration // length of one lock/handoff round of one contender
 	Processes bool          // lock/handoff also with one process per waiter
 	Keys      int           // keys of limiters
 	Boards    []int         // sizes of leaderboards
+	Table     string        // only tables whose title contains this
 	Only      string        // only contenders whose name contains this, and references
 	Short     bool          // without the less important tables
 	Progress  func(format string, args ...any)
@@ -41,13 +43,13 @@ type about struct {
 
 // minShare is the minimum number of operations per goroutine in a round. With fewer, clients that
 // merge commands would hardly do so.
-const minShare = 10
+const minShare = 30
 
 // A work is the workload of a contender.
 type work struct {
 	about
-	prepare func(ops int) error       // untimed, before each chunk of ops
-	op      func(worker, i int) error // timed; i counts the operations of the worker
+	prepare func(ops int) error                            // untimed, before each chunk of ops
+	op      func(ctx context.Context, worker, i int) error // timed; i counts the operations of the worker
 	close   func() error
 }
 
@@ -73,6 +75,7 @@ type counts struct {
 // A row is the line of a contender in a table.
 type row struct {
 	about
+	rounds    int
 	med       sample
 	p50, p99  float64 // µs, over all rounds
 	counts    counts
@@ -107,6 +110,7 @@ func (r *Run) closedLoop(workers int, works []work) ([]row, error) {
 	}
 
 	samples := make([][]sample, len(works))
+	began := time.Now()
 	for range r.Rounds {
 		for _, i := range rand.Perm(len(works)) {
 			s, err := r.chunk(works[i], workers, r.Ops)
@@ -115,6 +119,9 @@ func (r *Run) closedLoop(workers int, works []work) ([]row, error) {
 			}
 			samples[i] = append(samples[i], s)
 		}
+		if r.Time > 0 && time.Since(began) > r.Time {
+			break
+		}
 	}
 
 	plain := slices.IndexFunc(works, func(w work) bool { return w.ref })
@@ -122,7 +129,7 @@ func (r *Run) closedLoop(workers int, works []work) ([]row, error) {
 	rate := func(s sample) float64 { return s.rate }
 	cpu := func(s sample) float64 { return s.serverCPU + s.clientCPU }
 	for i, w := range works {
-		rows[i].med = medianSample(samples[i])
+		rows[i].rounds, rows[i].med = len(samples[i]), medianSample(samples[i])
 		rows[i].p50, rows[i].p99 = percentiles(samples[i])
 		if plain >= 0 {
 			rates := ratios(samples[i], samples[plain], rate)
@@ -163,6 +170,8 @@ func (r *Run) chunk(w work, workers, ops int) (sample, error) {
 			return sample{}, err
 		}
 	}
+	calls := watch(workers)
+	defer calls.stop()
 	lat := make([]time.Duration, ops)
 	var failed atomic.Int64
 	var firstError atomic.Pointer[error]
@@ -174,13 +183,13 @@ func (r *Run) chunk(w work, workers, ops int) (sample, error) {
 		wg.Go(func() {
 			<-begin
 			for i := range lead {
-				_ = w.op(g, i) // the timed operations report errors
+				_ = calls.do(w, g, i) // the timed operations report errors
 			}
 			led.Done()
 			<-start
 			for i := range mine {
 				t := time.Now()
-				err := w.op(g, lead+i)
+				err := calls.do(w, g, lead+i)
 				mine[i] = time.Since(t)
 				if err != nil {
 					failed.Add(1)
@@ -245,11 +254,13 @@ func (r *Run) count(w work, workers, ops int) (counts, error) {
 	if err != nil {
 		return counts{}, err
 	}
+	calls := watch(workers)
+	defer calls.stop()
 	var wg sync.WaitGroup
 	for g := range workers {
 		wg.Go(func() {
 			for i := range share {
-				_ = w.op(g, i) // the timed operations report errors
+				_ = calls.do(w, g, i) // the timed operations report errors
 			}
 		})
 	}

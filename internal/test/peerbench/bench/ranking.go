@@ -28,33 +28,37 @@ func fillBoard(b Board, size int) error {
 
 // rankingBoard writes a table for each operation and number of goroutines.
 func (r *Run) rankingBoard(size int) error {
-	ctx := context.Background()
 	stands := func(s Standing, err error) error {
 		if err == nil && (s.Rank < 1 || s.Rank > s.Total || s.Total != int64(size)) {
 			err = fmt.Errorf("stands at %d of %d, the board has %d", s.Rank, s.Total, size)
 		}
 		return err
 	}
-	ops := []struct {
+	type operation struct {
 		name string
-		do   func(b Board, member string, i int) error
-	}{
-		{"set a score, return rank and total", func(b Board, m string, i int) error {
+		do   func(ctx context.Context, b Board, member string, i int) error
+	}
+	ops := []operation{
+		{"set a score, return rank and total", func(ctx context.Context, b Board, m string, i int) error {
 			return stands(b.Set(ctx, m, float64(i*7_919%10_000_000)))
 		}},
-		{"add to a score, return rank and total", func(b Board, m string, i int) error {
+		{"add to a score, return rank and total", func(ctx context.Context, b Board, m string, i int) error {
 			return stands(b.Add(ctx, m, 1))
 		}},
-		{"rank, score and total of a member", func(b Board, m string, _ int) error {
+		{"rank, score and total of a member", func(ctx context.Context, b Board, m string, _ int) error {
 			return stands(b.Get(ctx, m))
 		}},
-		{"top 10", func(b Board, _ string, _ int) error {
+		{"top 10", func(ctx context.Context, b Board, _ string, _ int) error {
 			top, err := b.Top(ctx, 10)
 			if err == nil && len(top) != 10 {
 				err = fmt.Errorf("top 10 has %d entries", len(top))
 			}
 			return err
 		}},
+	}
+	title := func(op operation) string { return fmt.Sprintf("ranking/%s, %d members", op.name, size) }
+	if ops = slices.DeleteFunc(ops, func(op operation) bool { return !r.wants(title(op)) }); len(ops) == 0 {
+		return nil
 	}
 	names := make([]string, min(size, 10_000))
 	for i := range names {
@@ -79,12 +83,12 @@ func (r *Run) rankingBoard(size int) error {
 	}
 	for _, workers := range r.Workers {
 		for _, op := range ops {
-			what := fmt.Sprintf("ranking/%s, %d members", op.name, size)
+			what := title(op)
 			r.Progress("%s", titled(what, workers))
 			var works []work
 			for i, c := range contenders {
-				works = append(works, work{about: c.about(), op: func(g, k int) error {
-					return op.do(boards[i], names[(g*104_729+k*7_919)%len(names)], k)
+				works = append(works, work{about: c.about(), op: func(ctx context.Context, g, k int) error {
+					return op.do(ctx, boards[i], names[(g*104_729+k*7_919)%len(names)], k)
 				}})
 			}
 			if err := r.measure(what, workers, works); err != nil {

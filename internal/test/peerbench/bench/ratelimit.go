@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -12,20 +13,25 @@ var (
 	errAllowed = errors.New("allowed over the limit")
 )
 
+type limiters = []Contender[LimiterConfig, Limiter]
+
 func (r *Run) rateLimit() error {
-	for _, c := range r.Workers {
-		for _, keys := range []int{r.Keys, 1} {
-			if err := r.limiterAllow(c, keys); err != nil {
+	for _, kind := range []struct {
+		title  string
+		family limiters
+	}{{"ratelimit/window", Windows}, {"ratelimit/bucket", Buckets}} {
+		for _, c := range r.Workers {
+			for _, keys := range []int{r.Keys, 1} {
+				if err := r.limiterAllow(kind.title, kind.family, c, keys); err != nil {
+					return err
+				}
+			}
+			if err := r.limiterDenied(kind.title, kind.family, c); err != nil {
 				return err
 			}
 		}
 	}
-	for _, c := range r.Workers {
-		if err := r.limiterDenied(c); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.limiterMemory()
 }
 
 func clientKeys(n int) []string {
@@ -36,29 +42,24 @@ func clientKeys(n int) []string {
 	return keys
 }
 
-func (r *Run) limiterAllow(workers, nkeys int) error {
+func (r *Run) limiterAllow(title string, family limiters, workers, nkeys int) error {
 	what := "one hot key"
 	if nkeys > 1 {
 		what = fmt.Sprintf("%d keys", nkeys)
 	}
 	keys := clientKeys(nkeys)
-	return table(r, "ratelimit/allow, "+what, workers, Limiters, func(c Contender[LimiterConfig, Limiter]) (work, error) {
+	return table(r, title+": allow, "+what, workers, family, func(c Contender[LimiterConfig, Limiter]) (work, error) {
 		// The limit is so high that every event is allowed.
 		l, err := c.New(LimiterConfig{Conn: r.conn(workers), Limit: 1_000_000, Period: time.Minute})
 		if err != nil {
 			return work{}, err
 		}
 		// The first event of a key is not measured.
-		err = parallel(nkeys, func(ctx context.Context, i int) error {
-			_, err := l.Allow(ctx, keys[i])
-			return err
-		})
-		if err != nil {
+		if err := allowEach(l, keys); err != nil {
 			return work{}, err
 		}
-		ctx := context.Background()
 		return work{
-			op: func(g, i int) error {
+			op: func(ctx context.Context, g, i int) error {
 				ok, err := l.Allow(ctx, keys[(g*104_729+i*7_919)%nkeys])
 				if err == nil && !ok {
 					err = errDenied
@@ -70,8 +71,8 @@ func (r *Run) limiterAllow(workers, nkeys int) error {
 	})
 }
 
-func (r *Run) limiterDenied(workers int) error {
-	return table(r, "ratelimit/denied, one hot key over its limit", workers, Limiters, func(c Contender[LimiterConfig, Limiter]) (work, error) {
+func (r *Run) limiterDenied(title string, family limiters, workers int) error {
+	return table(r, title+": deny, one hot key over its limit", workers, family, func(c Contender[LimiterConfig, Limiter]) (work, error) {
 		l, err := c.New(LimiterConfig{Conn: r.conn(workers), Limit: 10, Period: 24 * time.Hour})
 		if err != nil {
 			return work{}, err
@@ -91,7 +92,7 @@ func (r *Run) limiterDenied(workers int) error {
 			}
 		}
 		return work{
-			op: func(int, int) error {
+			op: func(ctx context.Context, _, _ int) error {
 				ok, err := l.Allow(ctx, key)
 				if err == nil && ok {
 					err = errAllowed
@@ -100,5 +101,53 @@ func (r *Run) limiterDenied(workers int) error {
 			},
 			close: l.Close,
 		}, nil
+	})
+}
+
+func (r *Run) limiterMemory() error {
+	const title = "ratelimit/memory of a key after one event"
+	if !r.wants(title) {
+		return nil
+	}
+	r.Progress(title)
+	var lines [][]string
+	for _, c := range field(r, slices.Concat(Windows, Buckets)) {
+		if c.Merges {
+			continue
+		}
+		bytes, err := r.bytesPerKey(c)
+		if err != nil {
+			return fmt.Errorf("%s: %s: %w", title, c.Name, err)
+		}
+		lines = append(lines, []string{label(c.Name, c.Ref), fmt.Sprintf("%.0f", bytes)})
+	}
+	r.Out.Title(title)
+	r.Out.Table([]string{"contender", "bytes"}, lines)
+	return nil
+}
+
+// bytesPerKey measures what FLUSHDB frees, which leaves out scripts and the buffers of connections.
+func (r *Run) bytesPerKey(c Contender[LimiterConfig, Limiter]) (float64, error) {
+	if err := r.Control.Flush(); err != nil {
+		return 0, err
+	}
+	l, err := c.New(LimiterConfig{Conn: r.conn(1), Limit: 100, Period: 24 * time.Hour})
+	if err != nil {
+		return 0, err
+	}
+	defer l.Close()
+	if err := allowEach(l, clientKeys(r.Keys)); err != nil {
+		return 0, err
+	}
+	full, errFull := r.Control.Memory()
+	errFlush := r.Control.Flush()
+	empty, errEmpty := r.Control.Memory()
+	return float64(full-empty) / float64(r.Keys), errors.Join(errFull, errFlush, errEmpty)
+}
+
+func allowEach(l Limiter, keys []string) error {
+	return parallel(len(keys), func(ctx context.Context, i int) error {
+		_, err := l.Allow(ctx, keys[i])
+		return err
 	})
 }

@@ -31,6 +31,9 @@ type Contender[C, T any] struct {
 // Ours is the prefix of this library's contenders.
 const Ours = "redispatterns"
 
+// WithBatch is the suffix of those that use redispatterns.Batch.
+const WithBatch = ", Batch"
+
 func (c Contender[C, T]) about() about {
 	return about{name: c.Name, note: c.Note, ref: c.Ref, merges: c.Merges}
 }
@@ -40,6 +43,15 @@ type Conn struct {
 	Addr, Username, Password string
 	DB                       int
 	Size                     int
+}
+
+// URL returns the settings as a URL for redispatterns.Connect.
+func (c Conn) URL() string {
+	u := url.URL{Scheme: "redis", Host: c.Addr, Path: fmt.Sprint("/", c.DB), RawQuery: fmt.Sprint("pool_size=", c.Size)}
+	if c.Username != "" || c.Password != "" {
+		u.User = url.UserPassword(c.Username, c.Password)
+	}
+	return u.String()
 }
 
 // ParseAddr reads host:port, or redis://user:password@host:port/db.
@@ -163,14 +175,28 @@ type BoardConfig struct {
 	Name string
 }
 
+// A Service is what an HTTP server needs to limit each request and to load its session.
+type Service struct {
+	Limiter  Limiter
+	Sessions SessionStore
+}
+
+// ServiceConfig configures a Service.
+type ServiceConfig struct {
+	Limiter  LimiterConfig
+	Sessions SessionConfig
+}
+
 // Contenders register themselves for a family of scenarios in an init function.
 var (
 	UncontendedLocks []Contender[LockConfig, Locker]
 	HandoffLocks     []Contender[LockConfig, Locker]
-	Limiters         []Contender[LimiterConfig, Limiter]
+	Windows          []Contender[LimiterConfig, Limiter] // fixed and sliding
+	Buckets          []Contender[LimiterConfig, Limiter]
 	SessionRequests  []Contender[SessionConfig, SessionStore] // load, change, save, renew
 	SessionReads     []Contender[SessionConfig, SessionStore] // load only
 	Boards           []Contender[BoardConfig, Board]
+	Services         []Contender[ServiceConfig, Service]
 )
 
 // Register appends contenders to a family's list.

@@ -10,16 +10,20 @@ import (
 
 // Report writes markdown.
 type Report struct {
-	W       io.Writer
-	summary [][]string
-	chart   []group
+	W        io.Writer
+	titles   int // of the tables so far
+	results  []result
+	handoffs []handoffResult
 }
 
 // Section begins a section.
 func (p *Report) Section(name string) { fmt.Fprintf(p.W, "\n## %s\n", name) }
 
 // Title begins a table's section.
-func (p *Report) Title(title string) { fmt.Fprintf(p.W, "\n### %s\n\n", title) }
+func (p *Report) Title(title string) {
+	p.titles++
+	fmt.Fprintf(p.W, "\n### %s\n\n", title)
+}
 
 // Text writes a paragraph.
 func (p *Report) Text(format string, args ...any) {
@@ -70,41 +74,8 @@ func (p *Report) ClosedLoop(what string, workers int, rows []row) {
 		}
 		p.Text("- %s: %s", r.name, strings.Join(parts, "; "))
 	}
-	p.remember(title, rows)
-	p.picture(what, rows)
-}
-
-// remember keeps the results of this library and of the best other library.
-func (p *Report) remember(title string, rows []row) {
-	var best *row
-	for i, r := range rows {
-		if !r.ref && !ours(r.name) && (best == nil || r.ratio > best.ratio) {
-			best = &rows[i]
-		}
-	}
-	peer := []string{"-", "-", "-"}
-	if best != nil {
-		peer = []string{best.name, fmt.Sprintf("%.2f", best.ratio), fmt.Sprintf("%.1f", best.med.allocs)}
-	}
-	for _, r := range rows {
-		if ours(r.name) {
-			p.summary = append(p.summary, append([]string{
-				title, r.name, fmt.Sprintf("%.2f", r.ratio), orDash("%.2f", r.merged), fmt.Sprintf("%.2f", r.cpuRatio),
-				fmt.Sprintf("%.2f", r.med.reads), fmt.Sprintf("%.1f", r.med.allocs),
-			}, peer...))
-			title = ""
-		}
-	}
-}
-
-// Summary writes this library's results from all tables.
-func (p *Report) Summary() {
-	p.Section("summary")
-	p.Text("")
-	p.Table([]string{
-		"work", "contender", "vs ref", "vs merging ref", "CPU vs ref", "round trips/op", "allocs/op",
-		"best peer", "vs ref", "allocs/op",
-	}, p.summary)
+	p.Text("- %d rounds", rows[0].rounds)
+	p.results = append(p.results, result{what, workers, rows})
 }
 
 // commandMix lists the commands of a counting pass, per operation.

@@ -16,6 +16,7 @@ var Scenarios = []struct {
 	{"ratelimit", (*Run).rateLimit},
 	{"session", (*Run).session},
 	{"ranking", (*Run).ranking},
+	{"http", (*Run).service},
 }
 
 // Do runs the scenarios with these names, or all of them, and writes a summary.
@@ -38,9 +39,14 @@ func (r *Run) Do(names ...string) error {
 			}
 		}
 	}
+	if r.Out.titles == 0 {
+		return fmt.Errorf("no table has %q in its title", r.Table)
+	}
 	r.Out.Summary()
 	return nil
 }
+
+func (r *Run) wants(title string) bool { return strings.Contains(title, r.Table) }
 
 // field returns the selected contenders of a family: references first, then this library, then the
 // others by name.
@@ -84,6 +90,9 @@ func timed[C, T any](r *Run, family []Contender[C, T]) []Contender[C, T] {
 
 // table measures one workload for each contender, and writes a table.
 func table[C, T any](r *Run, what string, workers int, family []Contender[C, T], build func(Contender[C, T]) (work, error)) error {
+	if !r.wants(what) {
+		return nil
+	}
 	title := titled(what, workers)
 	r.Progress("%s", title)
 	if err := r.Control.Flush(); err != nil {

@@ -142,9 +142,9 @@ func (r *Run) sessionTable(what string, workers int, family []Contender[SessionC
 				}
 				return nil
 			},
-			op: func(g, i int) error {
+			op: func(ctx context.Context, g, i int) error {
 				w := responses[g][i]
-				handler.ServeHTTP(w, requests[g][i])
+				handler.ServeHTTP(w, requests[g][i].WithContext(ctx))
 				if w.status != http.StatusOK || string(w.body) != names[g][i] {
 					return errSession
 				}

@@ -6,42 +6,54 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/test/peerbench/bench"
 )
 
-// client returns the go-redis client of a contender. Its options are the defaults, except for pools
-// that are large enough.
-func client(c bench.Conn) *redis.Client {
-	return redis.NewClient(&redis.Options{
-		Addr: c.Addr, Username: c.Username, Password: c.Password, DB: c.DB, PoolSize: c.Size, PipelinePoolSize: c.Size,
-		ContextTimeoutEnabled: true, // as the README recommends
-	})
+// client returns the go-redis client of a contender. It has the settings of redispatterns.Connect, and
+// a connection for each goroutine.
+func client(c bench.Conn) (*redis.Client, error) {
+	db, err := redispatterns.Connect(context.Background(), c.URL())
+	if err != nil {
+		return nil, err
+	}
+	single, ok := db.(*redis.Client)
+	if !ok {
+		return nil, errors.Join(errors.New("a Cluster is not measured, only a single server is"), db.Close())
+	}
+	return single, nil
 }
 
 // connect opens a client. close closes it.
 type connect func(bench.Conn) (db redis.UniversalClient, close func() error, err error)
 
-// plain sends each command or pipeline in a round trip.
-func plain(c bench.Conn) (redis.UniversalClient, func() error, error) {
-	db := client(c)
-	return db, db.Close, nil
-}
+var (
+	// plain sends each command or pipeline in a round trip.
+	plain = opening(func(db *redis.Client) (redis.UniversalClient, error) { return db, nil })
 
-// merging sends the commands of several goroutines in one round trip.
-func merging(c bench.Conn) (redis.UniversalClient, func() error, error) {
-	db := client(c)
-	ap, err := db.AutoPipeline()
-	return ap, db.Close, err
-}
+	// batching lets concurrent calls of this library share round trips.
+	batching = opening(func(db *redis.Client) (redis.UniversalClient, error) { return db, redispatterns.Batch(db) })
 
-// deferring is merging for callers that send several commands before they wait.
-func deferring(c bench.Conn) (redis.UniversalClient, func() error, error) {
-	db := client(c)
-	ap, err := db.AsyncAutoPipeline()
-	return ap, db.Close, err
+	// merging sends the commands of several goroutines in one round trip.
+	merging = opening(func(db *redis.Client) (redis.UniversalClient, error) { return db.AutoPipeline() })
+
+	// deferring is merging for callers that send several commands before they wait.
+	deferring = opening(func(db *redis.Client) (redis.UniversalClient, error) { return db.AsyncAutoPipeline() })
+)
+
+func opening(adapt func(*redis.Client) (redis.UniversalClient, error)) connect {
+	return func(c bench.Conn) (redis.UniversalClient, func() error, error) {
+		db, err := client(c)
+		if err != nil {
+			return nil, nil, err
+		}
+		adapted, err := adapt(db)
+		return adapted, db.Close, err
+	}
 }
 
 // A batch collects commands for one round trip. It is a pipeline, or a client that merges.

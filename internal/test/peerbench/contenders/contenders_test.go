@@ -3,6 +3,7 @@ package contenders_test
 import (
 	"context"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -71,7 +72,7 @@ func TestLocks(t *testing.T) {
 
 func TestLimiters(t *testing.T) {
 	t.Parallel()
-	for _, c := range bench.Limiters {
+	for _, c := range slices.Concat(bench.Windows, bench.Buckets) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			// With a period of a day, windows and buckets hardly change during the test.

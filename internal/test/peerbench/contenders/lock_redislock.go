@@ -26,7 +26,10 @@ func init() {
 
 func newRedislock(retry time.Duration) func(bench.LockConfig) (bench.Locker, error) {
 	return func(c bench.LockConfig) (bench.Locker, error) {
-		db := client(c.Conn)
+		db, err := client(c.Conn)
+		if err != nil {
+			return nil, err
+		}
 		l := &redislockLock{locker: redislock.New(db), db: db, ttl: c.TTL}
 		if retry > 0 {
 			l.options = &redislock.Options{RetryStrategy: redislock.LinearBackoff(retry)}

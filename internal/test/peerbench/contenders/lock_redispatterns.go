@@ -11,7 +11,7 @@ func init() {
 	const note = "each lock is renewed in the background"
 	all := []bench.Contender[bench.LockConfig, bench.Locker]{
 		{Name: bench.Ours, Note: note, Apart: true, New: newLock(plain)},
-		{Name: bench.Ours + ", AutoPipeliner", Note: note, Merges: true, New: newLock(merging)},
+		{Name: bench.Ours + bench.WithBatch, Note: note, Merges: true, New: newLock(batching)},
 	}
 	bench.Register(&bench.UncontendedLocks, all...)
 	bench.Register(&bench.HandoffLocks, all...)

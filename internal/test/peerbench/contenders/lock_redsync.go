@@ -26,7 +26,10 @@ func init() {
 
 func newRedsync(options ...redsync.Option) func(bench.LockConfig) (bench.Locker, error) {
 	return func(c bench.LockConfig) (bench.Locker, error) {
-		db := client(c.Conn)
+		db, err := client(c.Conn)
+		if err != nil {
+			return nil, err
+		}
 		return &redsyncLock{redsync.New(goredis.NewPool(db)), db, options}, nil
 	}
 }

@@ -14,8 +14,8 @@ func init() {
 		Name: bench.Ours, Note: "a script",
 		New: newBoard(plain, nil),
 	}, bench.Contender[bench.BoardConfig, bench.Board]{
-		Name: bench.Ours + ", AutoPipeliner", Merges: true,
-		New: newBoard(merging, nil),
+		Name: bench.Ours + bench.WithBatch, Merges: true,
+		New: newBoard(batching, nil),
 	}, bench.Contender[bench.BoardConfig, bench.Board]{
 		Name: bench.Ours + " Competition", Note: "equal scores share a rank, which by hand takes ZCOUNT",
 		New: newBoard(plain, &ranking.Options{Ties: ranking.Competition}),

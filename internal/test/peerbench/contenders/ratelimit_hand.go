@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	bench.Register(&bench.Limiters, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+	bench.Register(&bench.Windows, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 		Name: "by hand: INCR", Ref: true,
 		Note: "fixed window; EXPIRE in a second round trip on the first request of a window",
 		New:  newHandLimiter(plain),

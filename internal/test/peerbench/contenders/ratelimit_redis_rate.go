@@ -10,10 +10,13 @@ import (
 )
 
 func init() {
-	bench.Register(&bench.Limiters, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+	bench.Register(&bench.Buckets, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 		Name: "redis_rate", Note: "GCRA in Lua",
 		New: func(c bench.LimiterConfig) (bench.Limiter, error) {
-			db := client(c.Conn)
+			db, err := client(c.Conn)
+			if err != nil {
+				return nil, err
+			}
 			limit := redis_rate.Limit{Rate: c.Limit, Burst: c.Limit, Period: c.Period}
 			return &redisRate{redis_rate.NewLimiter(db), db, limit}, nil
 		},

@@ -12,21 +12,22 @@ func init() {
 	for _, algorithm := range []struct {
 		name, note string
 		make       newLimiter
+		family     *[]bench.Contender[bench.LimiterConfig, bench.Limiter]
 	}{
-		{"FixedWindow", "the windows are those of the server's clock", ratelimit.NewFixedWindow},
-		{"SlidingCounter", "two windows, the one before weighted", ratelimit.NewSlidingCounter},
-		{"TokenBucket", "GCRA by the server's clock", ratelimit.NewTokenBucket},
-		{"SlidingWindow", "an exact log in a sorted set: it keeps every request of the window", ratelimit.NewSlidingWindow},
+		{"FixedWindow", "the windows are those of the server's clock", ratelimit.NewFixedWindow, &bench.Windows},
+		{"SlidingCounter", "two windows, the one before weighted", ratelimit.NewSlidingCounter, &bench.Windows},
+		{"TokenBucket", "GCRA by the server's clock", ratelimit.NewTokenBucket, &bench.Buckets},
+		{"SlidingWindow", "an exact log in a sorted set: it keeps every request of the window", ratelimit.NewSlidingWindow, &bench.Windows},
 	} {
 		name := bench.Ours + " " + algorithm.name
-		bench.Register(&bench.Limiters, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+		bench.Register(algorithm.family, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 			Name: name, Note: algorithm.note, New: algorithm.make.on(algorithm.name, plain, nil),
 		}, bench.Contender[bench.LimiterConfig, bench.Limiter]{
-			Name: name + ", AutoPipeliner", Merges: true, New: algorithm.make.on(algorithm.name, merging, nil),
+			Name: name + bench.WithBatch, Merges: true, New: algorithm.make.on(algorithm.name, batching, nil),
 		})
 	}
 	fixed := newLimiter(ratelimit.NewFixedWindow)
-	bench.Register(&bench.Limiters, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+	bench.Register(&bench.Windows, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 		Name: bench.Ours + " FixedWindow, DenyCache",
 		Note: "this process remembers whom it denied, for a second at most",
 		New:  fixed.on("FixedWindow", plain, &ratelimit.Options{DenyCache: 10_000}),

@@ -11,10 +11,13 @@ import (
 )
 
 func init() {
-	bench.Register(&bench.Limiters, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+	bench.Register(&bench.Buckets, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 		Name: "throttled", Note: "GCRA in the client with compare-and-swap, at most 10 attempts",
 		New: func(c bench.LimiterConfig) (bench.Limiter, error) {
-			db := client(c.Conn)
+			db, err := client(c.Conn)
+			if err != nil {
+				return nil, err
+			}
 			store, err := goredisstore.NewCtx(db, "throttled:")
 			if err != nil {
 				return nil, err

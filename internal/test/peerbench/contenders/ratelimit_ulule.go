@@ -11,18 +11,22 @@ import (
 )
 
 func init() {
-	bench.Register(&bench.Limiters, bench.Contender[bench.LimiterConfig, bench.Limiter]{
-		Name: "ulule/limiter", Note: "fixed window in Lua",
-		New: func(c bench.LimiterConfig) (bench.Limiter, error) {
-			db := client(c.Conn)
-			store, err := ululeredis.NewStore(db)
-			if err != nil {
-				return nil, err
-			}
-			rate := limiter.Rate{Limit: int64(c.Limit), Period: c.Period}
-			return &ulule{limiter.New(store, rate), db}, nil
-		},
+	bench.Register(&bench.Windows, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+		Name: "ulule/limiter", Note: "fixed window in Lua", New: newUlule,
 	})
+}
+
+func newUlule(c bench.LimiterConfig) (bench.Limiter, error) {
+	db, err := client(c.Conn)
+	if err != nil {
+		return nil, err
+	}
+	store, err := ululeredis.NewStore(db)
+	if err != nil {
+		return nil, err
+	}
+	rate := limiter.Rate{Limit: int64(c.Limit), Period: c.Period}
+	return &ulule{limiter.New(store, rate), db}, nil
 }
 
 type ulule struct {

@@ -18,18 +18,14 @@ func init() {
 	bench.Register(&bench.SessionRequests, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours, Note: store, New: newSessions(plain),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
-		Name: bench.Ours + ", AutoPipeliner", Note: store, Merges: true, New: newSessions(merging),
-	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
-		Name: bench.Ours + ", AsyncAutoPipeliner", Note: store, Merges: true, New: newSessions(deferring),
+		Name: bench.Ours + bench.WithBatch, Note: store, Merges: true, New: newSessions(batching),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours + " Manager", Note: manager, New: newManaged(plain),
 	})
 	bench.Register(&bench.SessionReads, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours, Note: store + idle, New: newSessions(plain),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
-		Name: bench.Ours + ", AutoPipeliner", Note: store + idle, Merges: true, New: newSessions(merging),
-	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
-		Name: bench.Ours + ", AsyncAutoPipeliner", Note: store + idle, Merges: true, New: newSessions(deferring),
+		Name: bench.Ours + bench.WithBatch, Note: store + idle, Merges: true, New: newSessions(batching),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours + " Manager", Note: manager + idle, New: newManaged(plain),
 	})

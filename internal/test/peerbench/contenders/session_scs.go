@@ -23,7 +23,10 @@ func init() {
 
 func newSCS(idle bool) func(bench.SessionConfig) (bench.SessionStore, error) {
 	return func(c bench.SessionConfig) (bench.SessionStore, error) {
-		db := client(c.Conn)
+		db, err := client(c.Conn)
+		if err != nil {
+			return nil, err
+		}
 		m := scs.New()
 		m.Store = goredisstore.New(db)
 		if idle {

@@ -1,0 +1,150 @@
+package bench
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A result is a table that has been measured.
+type result struct {
+	what    string
+	workers int
+	rows    []row
+}
+
+// A handoffResult is a row of the main hand-over table.
+type handoffResult struct {
+	about
+	handoffRow
+	vsFloor float64 // of the median
+}
+
+// A headline selects a row of the summary from the first table whose title begins with table.
+type headline struct {
+	title, table, contender string
+	charted                 bool
+}
+
+var headlines = []headline{
+	{"lock and release", "lock/uncontended", Ours, true},
+	{"fixed window", "ratelimit/window: allow", Ours + " FixedWindow", true},
+	{"token bucket", "ratelimit/bucket: allow", Ours + " TokenBucket", true},
+	{"session load", "session/read-only", Ours, true},
+	{"session load and save", "session/request", Ours, false},
+	{"board increment", "ranking/add", Ours, true},
+	{"board set", "ranking/set", Ours, false},
+	{"board rank", "ranking/rank", Ours, false},
+	{"board top 10", "ranking/top", Ours, false},
+	{"request to net/http", "http/saturated", Ours, true},
+}
+
+// A comparison has the rows for a headline. Those that were not measured are zero.
+type comparison struct {
+	headline
+	hand, limit, plain, batched row
+	peers                       []row // the best variant of each library, fastest first
+}
+
+// levels returns the numbers of goroutines that were measured.
+func (p *Report) levels() (levels []int) {
+	for _, r := range p.results {
+		levels = append(levels, r.workers)
+	}
+	slices.Sort(levels)
+	return slices.Compact(levels)
+}
+
+func (p *Report) comparisons(workers int) (all []comparison) {
+	for _, h := range headlines {
+		i := slices.IndexFunc(p.results, func(r result) bool { return r.workers == workers && strings.HasPrefix(r.what, h.table) })
+		if i >= 0 {
+			all = append(all, compare(h, p.results[i].rows))
+		}
+	}
+	return all
+}
+
+func compare(h headline, rows []row) comparison {
+	c := comparison{headline: h, hand: rows[0]}
+	fastestFirst := func(a, b row) int { return cmp.Compare(b.ratio, a.ratio) }
+	for _, r := range slices.SortedFunc(slices.Values(rows), fastestFirst) {
+		switch {
+		case r.name == h.contender:
+			c.plain = r
+		case r.name == h.contender+WithBatch:
+			c.batched = r
+		case r.ref && r.merges:
+			c.limit = r
+		case r.ref || ours(r.name):
+		case !slices.ContainsFunc(c.peers, func(peer row) bool { return library(peer.name) == library(r.name) }):
+			c.peers = append(c.peers, r)
+		}
+	}
+	return c
+}
+
+// library returns the name of a contender without its variant.
+func library(name string) string {
+	name, _, _ = strings.Cut(name, ",")
+	return name
+}
+
+func goroutines(n int) string {
+	if n == 1 {
+		return "1 goroutine"
+	}
+	return fmt.Sprintf("%d goroutines", n)
+}
+
+// Summary writes the tables of docs/performance.md.
+func (p *Report) Summary() {
+	p.Section("summary")
+	for _, workers := range p.levels() {
+		if all := p.comparisons(workers); len(all) > 0 {
+			p.Title(goroutines(workers))
+			p.throughput(all)
+			p.Text("")
+			p.costs(all)
+		}
+	}
+	if len(p.handoffs) == 0 {
+		return
+	}
+	p.Title("Lock hand-over")
+	var lines [][]string
+	for _, h := range p.handoffs {
+		lines = append(lines, []string{
+			label(h.name, h.ref), fmt.Sprintf("%.2f", h.p50), orDash("%.1f", h.vsFloor), fmt.Sprintf("%.2f", h.p99), h.fairness,
+		})
+	}
+	p.Table([]string{"Lock", "p50 ms", "p50 / BLPOP", "p99 ms", "most / fewest turns"}, lines)
+}
+
+func (p *Report) throughput(all []comparison) {
+	var lines [][]string
+	for _, c := range all {
+		var peers []string
+		for _, peer := range c.peers {
+			peers = append(peers, fmt.Sprintf("%s %.2f", library(peer.name), peer.ratio))
+		}
+		lines = append(lines, []string{
+			c.title, fmt.Sprintf("%.0f", c.hand.med.rate), orDash("%.2f", c.plain.ratio), orDash("%.2f", c.batched.ratio),
+			orDash("%.2f", c.limit.ratio), cmp.Or(strings.Join(peers, ", "), "-"),
+		})
+	}
+	p.Table([]string{"Throughput", "by hand, calls/s", Ours, "with Batch", "by hand, auto-pipelined", "other libraries"}, lines)
+}
+
+func (p *Report) costs(all []comparison) {
+	cpu := func(r row) string { return orDash("%.1f", r.med.clientCPU+r.med.serverCPU) }
+	var lines [][]string
+	for _, c := range all {
+		lines = append(lines, []string{
+			c.title, cpu(c.hand), cpu(c.plain), cpu(c.batched), orDash("%.2f", c.batched.cpuRatio),
+			orDash("%.2f", c.plain.med.reads), orDash("%.2f", c.batched.med.reads),
+		})
+	}
+	p.Table([]string{"CPU µs per call", "by hand", Ours, "with Batch", "Batch / by hand", "round trips", "with Batch"}, lines)
+}
