@@ -54,7 +54,7 @@ func newServers(client *redis.Client, h *hub) (*servers, error) {
 		return nil, err
 	}
 	for _, name := range []string{"A", "B"} {
-		own := app.Client(client.Options().Addr)
+		own := app.Another(client.Options())
 		store, err := session.New[user](own, &session.Options{Timeout: patience})
 		if err != nil {
 			return nil, err

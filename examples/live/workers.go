@@ -229,7 +229,7 @@ func (o *worker) start() error {
 		return nil
 	}
 	gate := newGate()
-	client := app.Client(o.workers.client.Options().Addr)
+	client := app.Another(o.workers.client.Options())
 	client.AddHook(gate)
 	locker, err := lock.New(client, &lock.Options{TTL: leaseTTL})
 	if err != nil {

@@ -11,11 +11,14 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns"
 )
 
 // Main runs an example until it returns, or until SIGINT or SIGTERM. The flag -health checks a
@@ -38,37 +41,49 @@ func untilSignal(run func(ctx context.Context, out io.Writer) error) error {
 	return run(ctx, os.Stdout)
 }
 
-// Redis connects to REDIS_ADDR, or starts a miniredis if it is empty. stop closes both.
+// Redis connects to the single server at REDIS_ADDR, or starts a miniredis if that is empty. stop
+// closes both.
 func Redis(ctx context.Context) (client *redis.Client, stop func(), err error) {
-	addr, embedded := os.Getenv("REDIS_ADDR"), (*miniredis.Miniredis)(nil)
-	if addr == "" {
-		embedded = miniredis.NewMiniRedis()
+	addr, stopServer := os.Getenv("REDIS_ADDR"), func() {}
+	switch {
+	case addr == "":
+		embedded := miniredis.NewMiniRedis()
 		embedded.ClockTTL(true) // keys expire
 		if err := embedded.Start(); err != nil {
 			return nil, nil, fmt.Errorf("start the embedded Redis: %w", err)
 		}
-		addr = embedded.Addr()
+		addr, stopServer = embedded.Addr(), embedded.Close
+	case strings.HasPrefix(addr, "/"):
+		addr = "unix://" + addr
 	}
-	client = Client(addr)
+	if !strings.Contains(addr, "?") {
+		addr += "?read_timeout=30s" // these programs also run on busy machines
+	}
+	connected, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		stopServer()
+		return nil, nil, err
+	}
 	stop = func() {
-		_ = client.Close()
-		if embedded != nil {
-			embedded.Close()
-		}
+		_ = connected.Close()
+		stopServer()
 	}
-	if err := client.Ping(ctx).Err(); err != nil {
-		stop()
-		return nil, nil, fmt.Errorf("reach Redis at %s: %w", addr, err)
+	client, ok := connected.(*redis.Client)
+	if !ok { // some examples list keys, so they use the node itself
+		o := connected.(*redis.ClusterClient).Options()
+		_ = connected.Close()
+		client = Another(&redis.Options{Addr: o.Addrs[0], Username: o.Username, Password: o.Password, TLSConfig: o.TLSConfig})
+		connected = client
 	}
 	return client, stop, nil
 }
 
-// Client returns a client with the options that a service should use. The deadline of a context
-// applies to each call, and a refused connection is reported immediately. ReadTimeout is long,
-// because these programs also run on busy machines. The packages end their calls sooner.
-func Client(addr string) *redis.Client {
+// Another returns a client with connections of its own to the server of o, as another process would
+// have. Unlike Connect, it does not need the server to be up.
+func Another(o *redis.Options) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: addr, ContextTimeoutEnabled: true, DialerRetries: 1, ReadTimeout: 30 * time.Second,
+		Addr: o.Addr, Dialer: o.Dialer, TLSConfig: o.TLSConfig, Username: o.Username, Password: o.Password, DB: o.DB,
+		ContextTimeoutEnabled: true, DialerRetries: 1, ReadTimeout: o.ReadTimeout,
 	})
 }
 
