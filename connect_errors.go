@@ -29,6 +29,9 @@ func (t target) diagnose(ctx context.Context, err error) error {
 	if before, _, quotes := strings.Cut(err.Error(), ", with args beginning"); quotes {
 		err = errors.New(before)
 	}
+	if strings.Contains(err.Error(), "\n") { // one line for each Sentinel
+		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
 	if cure := t.cure(err); cure != "" {
 		return fmt.Errorf("%w; %s", err, cure)
 	}

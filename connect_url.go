@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -54,6 +55,11 @@ func parseTarget(raw string) (target, error) {
 	return target{}, fmt.Errorf("the URL is invalid: %w", err)
 }
 
+// poolSizes are the parameters for which go-redis parses any number, but then panics on a huge one.
+var poolSizes = []string{
+	"pool_size", "min_idle_conns", "max_idle_conns", "max_active_conns", "pipeline_pool_size", "pipeline_min_idle_conns",
+}
+
 func parseURL(raw string) (*url.URL, url.Values, error) {
 	raw = strings.TrimSpace(raw)
 	if raw == "" {
@@ -73,6 +79,11 @@ func parseURL(raw string) (*url.URL, url.Values, error) {
 	}
 	if u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "unix" {
 		return nil, nil, errors.New("the scheme of the URL must be redis, rediss or unix")
+	}
+	for _, name := range poolSizes {
+		if _, err := strconv.ParseInt(query.Get(name), 10, 32); errors.Is(err, strconv.ErrRange) {
+			return nil, nil, fmt.Errorf("the URL is invalid: %s must fit in 32 bits", name)
+		}
 	}
 	return u, query, nil
 }

@@ -19,7 +19,9 @@ type subcommand struct {
 	run           func(ctx context.Context, args []string, stdout, stderr io.Writer) int
 }
 
-var subcommands = []subcommand{}
+var subcommands = []subcommand{
+	{"check", "report settings of Redis that endanger sessions, limits, boards or locks", runCheck},
+}
 
 func main() {
 	logging.Disable() // go-redis logs each failed dial, which the error reports anyway

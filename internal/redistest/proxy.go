@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"bufio"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -35,6 +36,7 @@ type Proxy struct {
 	hit     int
 	changed chan struct{} // closed when hole or the set of connections changes
 	closed  bool
+	tls     *tls.Config // nil for plain TCP
 }
 
 type fault int
@@ -144,6 +146,13 @@ func (p *Proxy) BlackHole(on bool) {
 	p.changed = make(chan struct{})
 }
 
+// Redirect sends new connections to the server at addr and keeps the old ones, as a change in DNS does.
+func (p *Proxy) Redirect(addr string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.network, p.addr = "tcp", addr
+}
+
 // Kill closes all connections.
 func (p *Proxy) Kill() {
 	p.mu.Lock()
@@ -177,6 +186,9 @@ func (p *Proxy) accept() {
 func (p *Proxy) serve(client net.Conn) {
 	p.mu.Lock()
 	network, addr := p.network, p.addr
+	if p.tls != nil {
+		client = tls.Server(client, p.tls)
+	}
 	p.mu.Unlock()
 	server, err := net.Dial(network, addr)
 	if err != nil {

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/redispatterns/redispatterns"
+)
+
+// runCheck prints the findings of redispatterns.Check. It returns 1 if there are any, and 2 if it
+// could not check every server.
+func runCheck(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := flag.NewFlagSet("redispatterns check", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	// The variable is not the flag's default, which -h would print with its password.
+	urlFlag := flags.String("url", "", "the `URL` or host:port of Redis (default $REDIS_URL)")
+	switch err := flags.Parse(args); {
+	case errors.Is(err, flag.ErrHelp):
+		return 0
+	case err != nil:
+		return 2
+	}
+	url := cmp.Or(*urlFlag, os.Getenv("REDIS_URL"))
+	if url == "" || flags.NArg() > 0 {
+		fmt.Fprintln(stderr, "redispatterns: check: name the server by -url or REDIS_URL, and pass no other arguments")
+		return 2
+	}
+	client, err := redispatterns.Connect(ctx, url)
+	if err != nil {
+		fmt.Fprintln(stderr, err)
+		return 2
+	}
+	defer client.Close()
+
+	findings, err := redispatterns.Check(ctx, client)
+	for _, finding := range findings {
+		fmt.Fprintf(stdout, "%s\n  fix: %s\n", finding.Problem, finding.Fix)
+	}
+	switch {
+	case err != nil:
+		fmt.Fprintln(stderr, err)
+		return 2
+	case len(findings) > 0:
+		return 1
+	}
+	fmt.Fprintln(stdout, "no findings")
+	return 0
+}

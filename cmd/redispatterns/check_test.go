@@ -1,0 +1,39 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+)
+
+func TestCheckAndDispatch(t *testing.T) {
+	_, good := redistest.Own(t, "--appendonly", "yes", "--lazyfree-lazy-expire", "yes")
+	_, evicting := redistest.Own(t, "--maxmemory-policy", "volatile-lru")
+	rejected := "redis://nobody:hunter2@" + good.Addr
+	for _, tt := range []struct {
+		env, args      string
+		code           int
+		stdout, stderr string
+	}{
+		{rejected, "check -url " + good.Addr, 0, "no findings", ""},
+		{evicting.Addr, "check", 1, "\n  fix: set maxmemory-policy noeviction\n", ""},
+		{rejected, "check", 2, "", "WRONGPASS"},
+		{rejected, "check -h", 0, "", "-url URL"},
+		{"", "check", 2, "", "-url or REDIS_URL"},
+		{good.Addr, "check " + rejected, 2, "", "no other arguments"},
+		{"", "check -uri=" + rejected, 2, "", "not defined"},
+		{"", "", 2, "", "Usage"},
+		{"", "help", 0, "check", ""},
+		{"", rejected, 2, "", "not a command"},
+	} {
+		t.Setenv("REDIS_URL", tt.env)
+		var stdout, stderr strings.Builder
+		require.Equal(t, tt.code, dispatch(t.Context(), strings.Fields(tt.args), &stdout, &stderr), "%s: %s%s", tt.args, &stdout, &stderr)
+		require.Contains(t, stdout.String(), tt.stdout)
+		require.Contains(t, stderr.String(), tt.stderr)
+		require.NotContains(t, stdout.String()+stderr.String(), "hunter2")
+	}
+}

@@ -1,0 +1,182 @@
+package redispatterns_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/redistest"
+)
+
+func mustConnect(t *testing.T, url string) redis.UniversalClient {
+	t.Helper()
+	rdb, err := redispatterns.Connect(t.Context(), url)
+	require.NoError(t, err, url)
+	t.Cleanup(func() { _ = rdb.Close() })
+	return rdb
+}
+
+// connectFails checks that the error has all the words, and no part of the password "hunter2".
+func connectFails(t *testing.T, url string, words ...string) {
+	t.Helper()
+	rdb, err := redispatterns.Connect(t.Context(), url)
+	require.True(t, rdb == nil, url)
+	for _, word := range words {
+		require.ErrorContains(t, err, word, url)
+	}
+	require.NotContains(t, err.Error(), "hunter")
+	require.NotErrorIs(t, err, context.DeadlineExceeded)
+	redistest.OneLine(t, err)
+}
+
+// serverOfVersion returns the address of a server that tells its version by HELLO or only by INFO.
+func serverOfVersion(t *testing.T, version string, hasHello bool) string {
+	m := redistest.Mini(t).Mini
+	m.Server().SetPreHook(func(peer *server.Peer, command string, args ...string) bool {
+		switch {
+		case command == "HELLO" && !hasHello, command == "AUTH":
+			peer.WriteError("ERR unknown command `" + command + "`, with args beginning with: " + strings.Join(args, " "))
+		case command == "HELLO":
+			peer.WriteStrings([]string{"version", version, "mode", "standalone", "role", "master"})
+		case command == "INFO":
+			peer.WriteBulk("# Server\r\nredis_version:" + version + "\r\n")
+		default:
+			return false
+		}
+		return true
+	})
+	return m.Addr()
+}
+
+func TestConnectSettings(t *testing.T) {
+	t.Parallel()
+	addr := redistest.Mini(t).Mini.Addr()
+	o := mustConnect(t, addr).(*redis.Client).Options()
+	require.True(t, o.ContextTimeoutEnabled)
+	require.Equal(t, 1, o.DialerRetries)
+	require.Equal(t, -1, o.PipelinePoolSize)
+	require.Equal(t, 30*time.Second, o.ConnMaxIdleTime)
+	require.Equal(t, 55*time.Second, o.ConnMaxLifetime+o.ConnMaxLifetimeJitter)
+
+	o = mustConnect(t, "redis://"+addr+"/3?protocol=2&context_timeout_enabled=false&dialer_retries=2"+
+		"&pipeline_pool_size=0&idle_timeout=1h&conn_max_lifetime=2s").(*redis.Client).Options()
+	require.Equal(t, 3, o.DB)
+	require.False(t, o.ContextTimeoutEnabled)
+	require.Equal(t, 2, o.DialerRetries)
+	require.Zero(t, o.PipelinePoolSize)
+	require.Equal(t, time.Hour, o.ConnMaxIdleTime)
+	require.Equal(t, 2*time.Second, o.ConnMaxLifetime+o.ConnMaxLifetimeJitter)
+}
+
+func TestConnectWithInvalidURL(t *testing.T) {
+	t.Parallel()
+	addr := redistest.Mini(t).Mini.Addr()
+	for url, word := range map[string]string{
+		" ":                                     "empty",
+		"http://:hunter2@ADDR":                  "scheme",
+		"redis://:hunter2%@ADDR":                "percent-encode",
+		"redis://ADDR/hunter2@ADDR":             "percent-encode",
+		"redis://ADDR#hunter2@ADDR":             "percent-encode",
+		"redis://ADDR?hunter2@ADDR":             "percent-encode",
+		"ADDR,password=hunter2":                 "invalid",
+		"ADDR?master_name=m&password=a&hunter2": "percent-encode",
+		"ADDR?master_name=":                     "master_name",
+		"redis://:hunter2@ADDR?pool_sise=1":     "pool_sise",
+		"redis://ADDR?pool_size=99999999999":    "invalid",
+		"redis://ADDR/x":                        "database",
+		"redis://ADDR?addr=ADDR":                "not a Cluster node",
+	} {
+		connectFails(t, strings.ReplaceAll(url, "ADDR", addr), word)
+	}
+}
+
+func TestConnectWithCredentials(t *testing.T) {
+	t.Parallel()
+	m := redistest.Mini(t).Mini
+	m.RequireUserAuth("app", "p@ss")
+	check := func(addr string) {
+		mustConnect(t, "redis://app:p%40ss@"+addr)
+		connectFails(t, "redis://app:hunter2@"+addr, addr, "WRONGPASS", "check the user name and the password")
+		connectFails(t, addr, "NOAUTH", "check the user name and the password")
+	}
+	check(m.Addr())
+
+	s, p := redistest.Own(t)
+	admin := mustConnect(t, "unix://"+s.Options().Addr)
+	connectFails(t, p.Addr+"/9999", "database number")
+	require.NoError(t, admin.Do(t.Context(), "acl", "setuser", "app", "on", ">p@ss").Err()) // may run nothing
+	require.NoError(t, admin.ConfigSet(t.Context(), "requirepass", "other").Err())
+	check(p.Addr)
+	connectFails(t, "redis://app:p%40ss@"+p.Addr+"/1", "select", "ACL")
+}
+
+func TestConnectToUnsuitableServer(t *testing.T) {
+	t.Parallel()
+	connectFails(t, serverOfVersion(t, "6.2.16", true), "6.2.16", "upgrade to Redis 7")
+	connectFails(t, serverOfVersion(t, "5.0.14", false), "5.0.14", "upgrade to Redis 7")
+	connectFails(t, ":hunter2@"+serverOfVersion(t, "", false), "AUTH")
+	mustConnect(t, serverOfVersion(t, "10.0.0", true))
+	mustConnect(t, serverOfVersion(t, "", false)) // a proxy
+	connectFails(t, "unix://:hunter2@"+t.TempDir()+"/s", "that Redis is running")
+
+	_, primary := redistest.Own(t)
+	_, replica := redistest.Own(t, "--replicaof", strings.Replace(primary.Addr, ":", " ", 1))
+	connectFails(t, replica.Addr, "replica", "address of the primary")
+}
+
+func TestConnectToSilentServer(t *testing.T) {
+	t.Parallel()
+	p := redistest.Mini(t).Proxy(t)
+	p.BlackHole(true)
+	url := p.Addr() + "?context_timeout_enabled=false&read_timeout=-1"
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	_, err := redispatterns.Connect(ctx, url)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	connectFails(t, url, "timed out", "firewall")
+}
+
+func TestConnectWithTLS(t *testing.T) {
+	t.Parallel()
+	addr := redistest.Mini(t).TLSProxy(t).Addr()
+	require.NoError(t, mustConnect(t, "rediss://"+addr+"?skip_verify=true").Ping(t.Context()).Err())
+	connectFails(t, "rediss://"+addr, "certificate", "private CA")
+	connectFails(t, "redis://"+addr, "rediss://")
+}
+
+func TestConnectThroughSentinel(t *testing.T) {
+	t.Parallel()
+	s, master := redistest.Own(t)
+	addr := redistest.OneSentinel(t, master).Addr
+	rdb := mustConnect(t, addr+"?master_name=mymaster").(*redis.Client)
+	require.Equal(t, -1, rdb.Options().PipelinePoolSize)
+	require.NoError(t, rdb.Set(t.Context(), "k", "v", 0).Err())
+	require.Equal(t, "v", s.Client(t).Get(t.Context(), "k").Val())
+	require.IsType(t, &redis.ClusterClient{}, mustConnect(t, addr+"?master_name=mymaster&route_randomly=true"))
+
+	connectFails(t, addr, "is a Sentinel", "master_name")
+	connectFails(t, addr+"?master_name=other&addr="+addr, "check master_name")
+	connectFails(t, addr+"?master_name=mymaster&username=app&password=hunter2", "WRONGPASS", "is for Sentinel")
+}
+
+func TestConnectToCluster(t *testing.T) {
+	t.Parallel()
+	addr := redistest.ThreeMasters(t).Addrs[0]
+	silent := redistest.Mini(t).Proxy(t)
+	silent.BlackHole(true)
+	for _, url := range []string{addr, addr + "/0?max_conn_age=9s", addr + "?max_redirects=5", silent.Addr() + "?addr=" + addr} {
+		rdb := mustConnect(t, url).(*redis.ClusterClient)
+		require.Equal(t, -1, rdb.Options().PipelinePoolSize)
+		for range 20 {
+			require.NoError(t, rdb.Exists(t.Context(), redistest.ID()).Err())
+		}
+	}
+	connectFails(t, addr+"/1", "remove the database number")
+	connectFails(t, addr+"/1?addr="+addr, "remove the database number")
+}
