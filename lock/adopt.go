@@ -26,7 +26,7 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	}
 	h, _ := c.locker.newHold(ctx, c)
 	h.grant(time.Now(), c.locker.opts.TTL)
-	adopted, err := c.adopt(ctx, &token, &h.secret)
+	adopted, err := c.adopt(ctx, rediscall.Secret(token), &h.secret)
 	switch {
 	case adopted:
 		err = h.begin()
@@ -39,14 +39,14 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	h.end(phaseAbandoned, err)
 	c.locker.forget(h)
 	if adopted || !errors.Is(err, ErrLost) { // give the lock back, so that the caller can try again unless others wait
-		c.giveBack(ctx, h.secret, token)
+		c.giveBack(ctx, h.secret, rediscall.Secret(token))
 	}
 	return nil, c.failed("adopt", err)
 }
 
 // giveBack undoes an adoption in the background. It repeats this after a second, in case the adoption
 // arrives late.
-func (c *claim) giveBack(ctx context.Context, secret, token string) {
+func (c *claim) giveBack(ctx context.Context, secret, token rediscall.Secret) {
 	l := c.locker
 	back := func(ctx context.Context) error {
 		_, err := c.adopt(ctx, &secret, &token)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A phase is a stage in the life of a hold.
@@ -46,8 +48,8 @@ func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 type hold struct {
 	lease  Lease // what the caller gets; it refers to the hold
 	claim  *claim
-	ctx    context.Context // of the call
-	secret string          // the token; commands get a pointer to it, so that hooks do not log it
+	ctx    context.Context  // of the call
+	secret rediscall.Secret // the token; commands get a pointer to it, which needs no allocation
 	called time.Time
 	waited bool    // the call joined the queue; only its goroutine writes this
 	waiter *waiter // while it waits; guarded by the Locker's mutex
@@ -77,7 +79,7 @@ func (t turn) Unlock() { <-t }
 // first request, so that it can release a lock that no caller got. It reports whether others of this
 // process wait, or did a moment ago.
 func (l *Locker) newHold(ctx context.Context, c *claim) (h *hold, contended bool) {
-	h = &hold{claim: c, ctx: ctx, secret: l.newToken(), called: time.Now(), releasing: make(turn, 1)}
+	h = &hold{claim: c, ctx: ctx, secret: rediscall.Secret(l.newToken()), called: time.Now(), releasing: make(turn, 1)}
 	h.lease.holding = h
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,7 +87,7 @@ func (l *Locker) newHold(ctx context.Context, c *claim) (h *hold, contended bool
 		h.end(phaseClosed, ErrClosed)
 		return h, false
 	}
-	l.holds[h.secret] = h
+	l.holds[h.token()] = h
 	l.listen()
 	if !l.ticking {
 		l.ticking = true
@@ -98,7 +100,7 @@ func (l *Locker) newHold(ctx context.Context, c *claim) (h *hold, contended bool
 func (l *Locker) forget(h *hold) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.holds, h.secret)
+	delete(l.holds, h.token())
 }
 
 // end moves a live hold to the given phase, and cancels its contexts with the reason. It reports
@@ -230,8 +232,8 @@ func (h *hold) deadline() time.Time {
 }
 
 func (h *hold) name() string  { return h.claim.name }
-func (h *hold) id() string    { return leaseID(h.secret) }
-func (h *hold) token() string { return h.secret }
+func (h *hold) id() string    { return leaseID(h.token()) }
+func (h *hold) token() string { return string(h.secret) }
 
 // blocks reports whether a caller with the claim c may have to wait for this hold. A reader does if a
 // writer waits between them. One that wants another permit of a semaphore may get that of another

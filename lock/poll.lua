@@ -11,7 +11,7 @@
 
 if value == 'done' then return {'done'} end
 local last = redis.call('ZRANGE', queue, -1, -1, 'WITHSCORES')[2]
-local place, alive = tonumber(last or 0), now + ARGV[3]
+local place, alive = tonumber(last or 0), now + tonumber(ARGV[3])
 local tokens, waited = {}, false
 for i = 4, #ARGV, 4 do
   local token, kind, permits, ms = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
@@ -30,7 +30,7 @@ local first, expires = value, redis.call('PTTL', lock) -- the holder that expire
 if shared() then
   local holder = redis.call('ZRANGEBYSCORE', holders, '(' .. now, '+inf', 'WITHSCORES', 'LIMIT', 0, 1)
   first = holder[1]
-  if value == 'permits' and first then expires = holder[2] - now end
+  if value == 'permits' and first then expires = tonumber(holder[2]) - now end
 end
 if life then expires = math.min(expires, life) end
 if waited and first then tell('held', first) end -- its process may not know that it holds the lock

@@ -10,7 +10,7 @@ local lock, queue, waiters, holders = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local value = redis.call('GET', lock) -- false if the lock is free; the functions below keep it up to date
 
 local time = redis.call('TIME')
-local micros = time[1] * 1000000 + time[2]
+local micros = tonumber(time[1]) * 1000000 + tonumber(time[2])
 local now = math.floor(micros / 1000)
 
 local function shared()
@@ -96,7 +96,7 @@ local function serve(replied)
     local kind, permits, ms, alive, number =
       string.match(redis.call('HGET', waiters, token) or '', '^(%a+) (%d+) (%d+) (%d+) (%d+)$')
     local lives = kind and tonumber(alive) > now
-    if lives and not admits(kind, tonumber(permits)) then return alive - now end
+    if lives and not admits(kind, tonumber(permits)) then return tonumber(alive) - now end
     if lives then
       give(token, kind, tonumber(ms))
       if not (replied and replied[token]) then tell(number, token) end

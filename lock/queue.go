@@ -184,7 +184,7 @@ func (q *queue) apply(reply pollReply, sent time.Time) {
 		switch {
 		case reply.done:
 			q.finish(w, errDone)
-		case slices.Contains(reply.holders, w.hold.secret) && sent.After(w.lost):
+		case slices.Contains(reply.holders, w.hold.token()) && sent.After(w.lost):
 			q.accept(w, sent)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
@@ -93,6 +94,6 @@ func (l *Locker) hear(message string) {
 	case word != "lost" && word != "poll" && h == nil: // a request was late, and no caller wants the lock any more
 		c := &claim{locker: l}
 		c.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
-		c.dismissLater(l.closing, false, &token)
+		c.dismissLater(l.closing, false, rediscall.Secret(token))
 	}
 }
