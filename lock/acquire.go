@@ -53,7 +53,7 @@ func (c *claim) acquire(ctx context.Context, wait bool) (*Lease, error) {
 // not a lock.
 func (h *hold) try(wait bool) error {
 	c := h.claim
-	h.grant(h.called, c.locker.opts.TTL) // which only counts if the request succeeds
+	h.grant(h.called, c.ttl) // which only counts if the request succeeds
 	if c.kind == mutex {
 		acquired, err := c.set(h.ctx, &h.secret)
 		if acquired || err != nil {
@@ -89,6 +89,9 @@ func (h *hold) begin() error {
 	h.began = now
 	if h.phase == phaseAcquiring {
 		h.phase = phaseLeased
+		if tickTime(h.claim.ttl) < h.claim.locker.tickTime { // the Locker's tick would come too late
+			h.scheduleLocked()
+		}
 	}
 	lost := h.phase == phaseLost
 	h.mu.Unlock()

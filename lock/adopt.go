@@ -25,7 +25,7 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 		return nil, c.failed("adopt", err)
 	}
 	h, _ := c.locker.newHold(ctx, c)
-	h.grant(time.Now(), c.locker.opts.TTL)
+	h.grant(time.Now(), c.ttl)
 	adopted, err := c.adopt(ctx, rediscall.Secret(token), &h.secret)
 	switch {
 	case adopted:

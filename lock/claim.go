@@ -1,6 +1,10 @@
 package lock
 
-import "github.com/redispatterns/redispatterns/internal/rediskey"
+import (
+	"time"
+
+	"github.com/redispatterns/redispatterns/internal/rediskey"
+)
 
 // A claim is what a caller asks for: a lock, and the right to hold it exclusively, as a reader or with a
 // permit.
@@ -9,6 +13,8 @@ type claim struct {
 	name    string
 	keys    [4]any // strings, as prelude.lua describes them
 	kind    kind
+	ttl     time.Duration
+	millis  any   // ttl, boxed once
 	permits int   // of a semaphore
 	err     error // why it cannot be acquired
 }
@@ -27,7 +33,7 @@ const (
 func (k kind) isShared() bool { return k == reader || k == permit }
 
 func (l *Locker) newClaim(name string, k kind, permits int) claim {
-	c := claim{locker: l, name: name, kind: k, permits: permits, err: rediskey.CheckName(name)}
+	c := claim{locker: l, name: name, kind: k, permits: permits, ttl: l.opts.TTL, millis: l.ttl, err: rediskey.CheckName(name)}
 	if c.err == nil {
 		c.setKeys(l.opts.Prefix, name)
 	}
@@ -55,3 +61,19 @@ func (c *claim) ready() error {
 }
 
 func (c *claim) failed(op string, err error) error { return &opError{op, c.name, err} }
+
+// withTTL returns a copy of c with another TTL.
+func (c *claim) withTTL(ttl time.Duration) claim {
+	changed := *c
+	changed.ttl, changed.millis = ttl.Truncate(time.Millisecond), ttl.Milliseconds()
+	if changed.err == nil {
+		changed.err = checkTime("the TTL", ttl)
+	}
+	return changed
+}
+
+// firstLease returns for how long Redis reserves the lock for a waiter whose turn has come.
+func (c *claim) firstLease() time.Duration { return min(max(c.ttl, minFirstLease), maxFirstLease) }
+
+// maxOutage returns for how long a waiter outlasts failures of Redis.
+func (c *claim) maxOutage() time.Duration { return max(c.ttl, maxFirstLease) }

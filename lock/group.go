@@ -99,10 +99,13 @@ func distinct(mutexes []*Mutex) ([]*Mutex, error) {
 		if err := m.claim.ready(); err != nil {
 			return nil, m.claim.failed("acquire", err)
 		}
-		if !slices.ContainsFunc(all, func(o *Mutex) bool {
+		i := slices.IndexFunc(all, func(o *Mutex) bool {
 			return o.claim.locker == m.claim.locker && o.claim.key() == m.claim.key()
-		}) {
+		})
+		if i < 0 {
 			all = append(all, m)
+		} else if m.claim.ttl > all[i].claim.ttl {
+			all[i] = m
 		}
 	}
 	if len(all) == 0 {
@@ -207,7 +210,7 @@ func (g *group) tryLater(i int) {
 	opts := &g.mutexes[i].claim.locker.opts
 	most := opts.MaxHold
 	if opts.NoRenew {
-		most = opts.TTL
+		most = g.mutexes[i].claim.ttl
 	}
 	time.AfterFunc(regainPause+rand.N(regainPause), func() {
 		if g.ended() == nil && (most == 0 || time.Since(g.began) < most) { // or the group could last for ever

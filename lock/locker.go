@@ -21,8 +21,7 @@ type Locker struct {
 	client     *rediscall.Client // ends calls after callTime
 	background *rediscall.Client // for polls and renewals; ends calls after backgroundTime
 	opts       Options
-	ttl        any           // opts.TTL in milliseconds, boxed once
-	firstLease time.Duration // of a waiter; it is then renewed
+	ttl        any // opts.TTL in milliseconds, boxed once
 	tickTime   time.Duration
 	id         uuid.UUID // its first half is that of every token
 	channels   any       // what the names of all channels begin with
@@ -32,13 +31,13 @@ type Locker struct {
 	running sync.WaitGroup // what run has started
 
 	mu         sync.Mutex
-	holds      map[string]*hold      // all leases and all calls that want one, by their tokens
-	queues     map[string]*queue     // by lock key
-	renewals   map[string][]*hold    // that are due, by server
-	dismissals map[string]*dismissal // that are running, by lock key
-	ticking    bool                  // tick will be called
-	listening  bool                  // the subscription has begun
-	subscribed bool                  // and Redis has confirmed it
+	holds      map[string]*hold         // all leases and all calls that want one, by their tokens
+	queues     map[string]*queue        // by lock key
+	renewals   map[renewalBatch][]*hold // that are due
+	dismissals map[string]*dismissal    // that are running, by lock key
+	ticking    bool                     // tick will be called
+	listening  bool                     // the subscription has begun
+	subscribed bool                     // and Redis has confirmed it
 }
 
 // New returns a Locker. It does not contact Redis.
@@ -61,13 +60,12 @@ func newLocker(client redispatterns.Client, options *Options) (*Locker, error) {
 	l := &Locker{
 		opts:       opts,
 		ttl:        opts.TTL.Milliseconds(),
-		firstLease: min(max(opts.TTL, minFirstLease), maxFirstLease),
-		tickTime:   min(opts.TTL, maxFirstLease) / 10,
+		tickTime:   tickTime(opts.TTL),
 		id:         uuid.New(),
 		channels:   opts.Prefix + "~wakeups:",
 		holds:      map[string]*hold{},
 		queues:     map[string]*queue{},
-		renewals:   map[string][]*hold{},
+		renewals:   map[renewalBatch][]*hold{},
 		dismissals: map[string]*dismissal{},
 		callTime:   max(opts.TTL, time.Second),
 	}

@@ -12,6 +12,11 @@ type Mutex struct{ claim claim }
 // an error.
 func (l *Locker) Mutex(name string) *Mutex { return &Mutex{l.newClaim(name, mutex, 1)} }
 
+// WithTTL returns a copy of m whose leases have the given TTL instead of Options.TTL. Both
+// are the same lock. If ttl is below a millisecond or above 100 years, the methods of
+// the copy return an error.
+func (m *Mutex) WithTTL(ttl time.Duration) *Mutex { return &Mutex{m.claim.withTTL(ttl)} }
+
 // Lock acquires the lock. If it is held, Lock waits until it is free or ctx is done. In
 // the second case it returns an error that matches ErrNotAcquired.
 //

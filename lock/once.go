@@ -61,7 +61,7 @@ func (o *Once) claim(id string) (*claim, error) {
 	if err := checkTime("the time to remember", o.keep); err != nil {
 		return nil, err
 	}
-	c := &claim{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1}
+	c := &claim{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}
 	c.setKeys(o.locker.opts.Prefix, "~once:"+c.name)
 	return c, nil
 }

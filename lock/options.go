@@ -16,9 +16,9 @@ type Options struct {
 
 	// TTL is how long a lock stays held after its holder has crashed. The default is 10
 	// seconds. If that process also waited for the lock, it can take 5 seconds, even
-	// with a shorter TTL.
+	// with a shorter TTL. Mutex.WithTTL sets another TTL for one lock.
 	//
-	// If Redis does not reply, calls fail after the TTL, or after a second if that is
+	// If Redis does not reply, calls fail after this TTL, or after a second if that is
 	// longer.
 	TTL time.Duration
 

@@ -119,6 +119,9 @@ func (q *queue) finish(w *waiter, err error) {
 	}
 }
 
+// standing returns the waiters that polls keep in the queue in Redis.
+func (q *queue) standing() []*waiter { return q.waiters[:min(len(q.waiters), maxStanding)] }
+
 // next sends a poll if there is a reason for one, and otherwise sets the timer.
 func (q *queue) next() {
 	l, now := q.claim.locker, time.Now()
@@ -127,7 +130,7 @@ func (q *queue) next() {
 	}
 	all := !now.Before(q.due)
 	var named []*waiter
-	for _, w := range q.waiters[:min(len(q.waiters), maxStanding)] {
+	for _, w := range q.standing() {
 		if all || w.poll == 0 {
 			named = append(named, w)
 		}
@@ -198,16 +201,19 @@ func (q *queue) apply(reply pollReply, sent time.Time) {
 	if reply.change >= 0 {
 		pause = min(pause, reply.change+time.Millisecond)
 	}
-	q.pollAt(sent.Add(min(pause, l.firstLease/2)))
+	for _, w := range q.standing() {
+		pause = min(pause, w.hold.claim.firstLease()/2)
+	}
+	q.pollAt(sent.Add(pause))
 }
 
 // fail applies the failure of a poll. Waiters outlast failures for about a TTL, but an error that
 // Redis returns at the first poll will hardly pass.
 func (q *queue) fail(err error) {
-	patience := max(q.claim.locker.opts.TTL, maxFirstLease)
 	for _, w := range slices.Clone(q.waiters) {
 		w.state = err
-		if w.replied.IsZero() && rediscall.IsReply(err) || time.Since(later(w.hold.called, w.replied)) > patience {
+		rejected := w.replied.IsZero() && rediscall.IsReply(err)
+		if rejected || time.Since(later(w.hold.called, w.replied)) > w.hold.claim.maxOutage() {
 			q.finish(w, err)
 		}
 	}
@@ -216,7 +222,7 @@ func (q *queue) fail(err error) {
 
 // accept ends the wait of w, which acquired the lock after since.
 func (q *queue) accept(w *waiter, since time.Time) {
-	w.hold.grant(since, q.claim.locker.firstLease)
+	w.hold.grant(since, w.hold.claim.firstLease())
 	if !hasPassed(w.hold.deadline(), time.Now()) { // otherwise the next poll renews the lease
 		q.finish(w, nil)
 	}

@@ -38,6 +38,9 @@ func (h *hold) prolongLocked(sent time.Time, ttl time.Duration) {
 	}
 }
 
+// tickTime returns how long a lease with the given TTL can do without a timer.
+func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
+
 // tick starts the timers of leases that have none, and calls itself again while there are leases.
 // Most leases end before they need a timer.
 func (l *Locker) tick() {
@@ -63,8 +66,8 @@ func (l *Locker) tick() {
 // holds h.mu.
 func (h *hold) scheduleLocked() {
 	next := time.Until(h.validTo)
-	if l := h.claim.locker; h.isRenewableLocked() {
-		next = min(next, max(min(next, l.opts.TTL)/3, l.tickTime/2))
+	if ttl := h.claim.ttl; h.isRenewableLocked() {
+		next = min(next, max(min(next, ttl)/3, tickTime(ttl)/2))
 	}
 	if h.timer == nil {
 		h.timer = time.AfterFunc(next, h.wake)
@@ -83,7 +86,7 @@ func (h *hold) isRenewableLocked() bool {
 func (h *hold) limitLocked() time.Time {
 	switch opts := &h.claim.locker.opts; {
 	case opts.NoRenew: // the first lease of a waiter is shorter than the TTL
-		return h.since.Add(opts.TTL)
+		return h.since.Add(h.claim.ttl)
 	case opts.MaxHold > 0:
 		return h.since.Add(opts.MaxHold)
 	}
@@ -106,21 +109,27 @@ func (h *hold) wake() {
 	}
 }
 
+// A renewalBatch identifies renewals that can share a round trip.
+type renewalBatch struct {
+	server string
+	delay  time.Duration // how long the first of them can wait for others
+}
+
 // renewSoon renews a lease together with others on the same server. A pipeline to several servers
 // would end with the slowest, and a server that hangs must not cost the leases on others.
 func (l *Locker) renewSoon(h *hold) {
-	server := l.client.Server(h.claim.key())
+	batch := renewalBatch{l.client.Server(h.claim.key()), min(gather, tickTime(h.claim.ttl)/2)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.renewals[server] = append(l.renewals[server], h)
-	if len(l.renewals[server]) > 1 {
+	l.renewals[batch] = append(l.renewals[batch], h)
+	if len(l.renewals[batch]) > 1 {
 		return
 	}
-	time.AfterFunc(min(gather, l.tickTime/2), func() {
+	time.AfterFunc(batch.delay, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		due := l.renewals[server]
-		delete(l.renewals, server)
+		due := l.renewals[batch]
+		delete(l.renewals, batch)
 		l.run(func() { l.renew(due) })
 	})
 }
@@ -183,7 +192,7 @@ func (l *Locker) renew(due []*hold) {
 func (h *hold) nextTTL(now time.Time) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	ttl := h.claim.locker.opts.TTL
+	ttl := h.claim.ttl
 	if limit := h.limitLocked(); !limit.IsZero() {
 		ttl = max(time.Millisecond, min(ttl, limit.Sub(now).Truncate(time.Millisecond)))
 	}

@@ -21,7 +21,7 @@ const replicaTimeout = 500 * time.Millisecond
 func (h *hold) replicate() error {
 	c := h.claim
 	l, want := c.locker, c.locker.opts.Replicas
-	if err := h.extend(h.ctx, l.opts.TTL); err != nil { // so that the server has the script
+	if err := h.extend(h.ctx, c.ttl); err != nil { // so that the server has the script
 		return err
 	}
 	confirmed, err := rediscall.Repeat(h.ctx, l.client, c.key(), func(ctx context.Context) (int64, error) {
@@ -29,7 +29,7 @@ func (h *hold) replicate() error {
 		if err != nil {
 			return 0, err
 		}
-		extend := redis.NewIntCmd(ctx, extendScript.Args(c.extendKeys(), l.channels, &h.secret, l.ttl)...)
+		extend := redis.NewIntCmd(ctx, extendScript.Args(c.extendKeys(), l.channels, &h.secret, c.millis)...)
 		wait := redis.NewIntCmd(ctx, "wait", want, replicaTimeout.Milliseconds())
 		_, err = server.Pipelined(ctx, func(p redis.Pipeliner) error {
 			_ = p.Process(ctx, extend)

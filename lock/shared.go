@@ -3,6 +3,7 @@ package lock
 import (
 	"context"
 	"fmt"
+	"time"
 )
 
 // An RWMutex is held by any number of readers or by one writer. It is safe for
@@ -13,6 +14,11 @@ type RWMutex struct{ read, write claim }
 // of this name.
 func (l *Locker) RWMutex(name string) *RWMutex {
 	return &RWMutex{read: l.newClaim(name, reader, 1), write: l.newClaim(name, mutex, 1)}
+}
+
+// WithTTL returns a copy of m whose leases have the given TTL, as Mutex.WithTTL does.
+func (m *RWMutex) WithTTL(ttl time.Duration) *RWMutex {
+	return &RWMutex{read: m.read.withTTL(ttl), write: m.write.withTTL(ttl)}
 }
 
 // Lock acquires the lock for writing, as Mutex.Lock does.
@@ -44,6 +50,9 @@ func (l *Locker) Semaphore(name string, permits int) *Semaphore {
 	}
 	return &Semaphore{c}
 }
+
+// WithTTL returns a copy of s whose leases have the given TTL, as Mutex.WithTTL does.
+func (s *Semaphore) WithTTL(ttl time.Duration) *Semaphore { return &Semaphore{s.claim.withTTL(ttl)} }
 
 // Acquire acquires a permit. It waits as Mutex.Lock does.
 func (s *Semaphore) Acquire(ctx context.Context) (*Lease, error) { return s.claim.acquire(ctx, true) }
