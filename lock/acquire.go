@@ -31,7 +31,10 @@ func (c *claim) acquire(ctx context.Context, wait bool) (*Lease, error) {
 		err = h.wait(try)
 	}
 	acquired := err == nil
-	if acquired {
+	if acquired && h.waited {
+		err = h.confirm()
+	}
+	if err == nil {
 		err = h.begin()
 	}
 	if err == nil {
@@ -41,9 +44,13 @@ func (c *claim) acquire(ctx context.Context, wait bool) (*Lease, error) {
 	if acquired && h.waited && errors.Is(err, ErrLost) && !errors.Is(err, ErrNotAcquired) {
 		// It was its turn, but this process stood still.
 		if ctx.Err() == nil {
-			return c.acquire(ctx, wait)
+			lease, err := c.acquire(ctx, wait)
+			if err == nil {
+				lease.holding.(*hold).delayed = true
+			}
+			return lease, err
 		}
-		err = fmt.Errorf("%w: %w", ErrNotAcquired, endOf(ctx))
+		err = gaveUp(ctx)
 	}
 	return nil, h.notAcquired(err)
 }
@@ -59,16 +66,48 @@ func (h *hold) try(wait bool) error {
 		if acquired || err != nil {
 			return err
 		}
-		if wait { // then the queue finds out
+		if wait { // the first poll tells these cases apart
 			return ErrNotAcquired
 		}
 	}
 	return c.take(h.ctx, &h.secret)
 }
 
+// confirm extends the short first lease of a waiter to the full TTL. Without it, a holder that is
+// paused right after its wait would lose the lock long before its TTL. Like the wait itself, confirm
+// outlasts failures for about a TTL. It returns ErrLost if the first lease has expired.
+func (h *hold) confirm() error {
+	c := h.claim
+	state := ErrNotAcquired // or why the latest attempt failed
+	for began := time.Now(); h.ctx.Err() == nil; rediscall.Sleep(h.ctx, deafPause) {
+		if err := h.ended(); err != nil {
+			return err
+		}
+		sent := time.Now()
+		held, err := c.extend(h.ctx, c.locker.background, &h.secret, c.ttl)
+		switch {
+		case held:
+			h.mu.Lock()
+			h.prolongLocked(sent, c.ttl)
+			h.mu.Unlock()
+			return nil
+		case err == nil:
+			return ErrLost
+		case time.Since(began) > c.maxOutage():
+			return err
+		case h.ctx.Err() == nil:
+			state = err
+		}
+	}
+	return fmt.Errorf("%w: %w", state, endOf(h.ctx))
+}
+
 // begin makes a lease of a hold that has just acquired the lock.
 func (h *hold) begin() error {
 	if h.ctx.Err() != nil {
+		if h.waited {
+			return gaveUp(h.ctx)
+		}
 		return endOf(h.ctx)
 	}
 	now := time.Now()

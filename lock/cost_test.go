@@ -178,7 +178,7 @@ func TestThousandWaiters(t *testing.T) {
 		require.LessOrEqual(t, polls, 2.0*float64(names)+5)
 		require.LessOrEqual(t, connections, 21, "the pool and the subscription")
 		require.LessOrEqual(t, running, 2*many+100, "the callers, and a poll for each name at most")
-		require.Less(t, float64(len(n.Commands())), 4*many+2*took*float64(names), "some polls go on")
+		require.Less(t, float64(len(n.Commands())), 5*many+2*took*float64(names), "some polls go on")
 
 		require.NoError(t, locks.Close())
 		require.NoError(t, crowded.Close())

@@ -50,6 +50,9 @@ func endOf(ctx context.Context) error {
 	}
 }
 
+// gaveUp returns the error of a call whose context ended after another holder had made it wait.
+func gaveUp(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrNotAcquired, endOf(ctx)) }
+
 // A waitedError says that the time which was given to Within has passed.
 type waitedError time.Duration
 

@@ -12,43 +12,6 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
-// All returns an AcquireFunc that acquires several mutexes, or none of them. It always
-// acquires them in the same order, so that two callers cannot deadlock. A mutex that is
-// given twice is acquired once. The lease is lost if one of the locks is lost. NoRenew
-// and MaxHold count for each lock from when it was acquired. If one is lost while All
-// waits for another, All begins again.
-func All(mutexes ...*Mutex) AcquireFunc {
-	return func(ctx context.Context) (*Lease, error) {
-		mutexes, err := distinct(mutexes)
-		if err != nil {
-			return nil, err
-		}
-		for i := 1; i < len(mutexes); i++ {
-			if mutexes[i-1].claim.key() == mutexes[i].claim.key() {
-				return nil, fmt.Errorf("lock: two mutexes of different Lockers have the key %q", mutexes[i].claim.key())
-			}
-		}
-		g, waited := newGroup(ctx, mutexes, len(mutexes)), false
-		for i, m := range mutexes {
-			lease, err := m.Lock(ctx)
-			if err != nil {
-				g.abandon(ctx)
-				return nil, err
-			}
-			waited = waited || lease.holding.(*hold).waited
-			g.add(i, lease)
-		}
-		if !g.held() { // one was lost while the others were acquired
-			g.abandon(ctx)
-			if waited && ctx.Err() == nil {
-				return All(mutexes...)(ctx)
-			}
-			return nil, &opError{"acquire", g.name(), g.ended()}
-		}
-		return &g.lease, nil
-	}
-}
-
 // Majority returns an AcquireFunc that acquires more than half of the given mutexes. The
 // lease is lost if no more than half of them are held. Pass mutexes of the same name on
 // independent Redis servers, and the lock stays available while most of them do. This is

@@ -46,13 +46,14 @@ func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 // The other two are never held while calling Options.Observe or asking a caller's context, which may
 // be that of a lease and then takes them itself.
 type hold struct {
-	lease  Lease // what the caller gets; it refers to the hold
-	claim  *claim
-	ctx    context.Context  // of the call
-	secret rediscall.Secret // the token; commands get a pointer to it, which needs no allocation
-	called time.Time
-	waited bool    // the call joined the queue; only its goroutine writes this
-	waiter *waiter // while it waits; guarded by the Locker's mutex
+	lease   Lease // what the caller gets; it refers to the hold
+	claim   *claim
+	ctx     context.Context  // of the call
+	secret  rediscall.Secret // the token; commands get a pointer to it, which needs no allocation
+	called  time.Time
+	waited  bool    // the call joined the queue; only its goroutine writes this
+	delayed bool    // the call waited, with this hold or with an earlier one that missed its turn
+	waiter  *waiter // while it waits; guarded by the Locker's mutex
 
 	releasing turn // of Release and complete
 	unsure    bool // a release may have been executed; guarded by releasing

@@ -20,7 +20,6 @@ import (
 	"github.com/redispatterns/redispatterns/lock"
 )
 
-// A waiter first gets the lock for two seconds, even if the TTL is an hour.
 func TestLeaseIsRenewed(t *testing.T) {
 	t.Parallel()
 	for _, ttl := range []time.Duration{10 * time.Second, time.Hour} {

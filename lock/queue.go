@@ -17,8 +17,8 @@ const (
 	deafPause   = pollPause / 10  // between two polls if no messages arrive
 	linger      = 2 * time.Second // how long a queue remains after a caller had to wait; the next one joins it at once
 
-	// A waiter gets the lock for this time, and its lease is then renewed. If its process has died, the
-	// lock is blocked for as long.
+	// A waiter gets the lock for this time, and extends it to the TTL before its call returns. If its
+	// process has died, the lock is blocked only for this time.
 	minFirstLease = 100 * time.Millisecond
 	maxFirstLease = 2 * time.Second
 )
@@ -57,7 +57,7 @@ type waiter struct {
 func (h *hold) wait(refused bool) error {
 	l := h.claim.locker
 	w := &waiter{hold: h, result: make(chan error, 1)}
-	h.waited = true
+	h.waited, h.delayed = true, true
 	l.mu.Lock()
 	if l.closing.Err() != nil {
 		l.mu.Unlock()

@@ -105,8 +105,8 @@ func TestContendedLock(t *testing.T) {
 				t.Logf("%d acquisitions with %d commands; passed by up to %d; pauses of up to %v", acquired, commands, passed, pause)
 				require.LessOrEqual(t, passed, len(callers)*3/2, "others that passed a waiter")
 				if name == "writers" {
-					require.LessOrEqual(t, pause, 2*time.Millisecond, "between two holders")
-					require.Less(t, commands, 3*acquired)
+					require.LessOrEqual(t, pause, 3*time.Millisecond, "between two holders")
+					require.Less(t, commands, 4*acquired, "a poll, an extension and a release")
 				}
 			})
 		})
@@ -283,14 +283,12 @@ func TestManyCallersGiveUpAtOnce(t *testing.T) {
 	})
 }
 
-// The first lease of a waiter is short, but it is soon renewed for the whole TTL.
 func TestOutageSoonAfterAWait(t *testing.T) {
 	t.Parallel()
 	breaking(t, func(t *testing.T, c *breakable, locks, others *lock.Locker) {
 		held := mustLock(t, others.Mutex("x"))
 		time.AfterFunc(time.Second, func() { _ = held.Release(ctx) })
 		lease := must(t)(locks.Mutex("x").Lock(ctx))
-		redistest.Sleep(250 * time.Millisecond)
 		c.fault.Store(&down)
 		redistest.Sleep(8 * time.Second)
 		require.True(t, lease.Held())

@@ -138,18 +138,21 @@ func runWorld(t *testing.T, s *redistest.Server, seed uint64) {
 	}
 	for _, p := range w.processes {
 		for _, name := range mutexes {
-			lease, err := p.locks.Mutex(name).Lock(short(t, 5*time.Second))
+			lease, err := p.locks.Mutex(name).Lock(short(t, longTTL+5*time.Second))
 			require.NoError(t, err, "all faults are over")
 			require.NoError(t, lease.Release(ctx))
 		}
 		_ = p.locks.Close()
 		p.Settle()
 	}
-	time.Sleep(5 * time.Second) // until the locks of dead processes have expired
+	time.Sleep(3 * longTTL) // until the keys of dead processes have expired
 	for _, key := range w.direct.Keys(ctx, "*").Val() {
 		require.Regexp(t, "^lock:~(fence|once):", key)
 	}
 }
+
+// longTTL is well above the first lease of a waiter.
+const longTTL = 10 * time.Second
 
 var mutexes = []string{"a", "b", "c"}
 
@@ -209,6 +212,10 @@ func (w *world) call(p *process, random *rand.Rand) {
 	defer cancel()
 	name := mutexes[random.IntN(len(mutexes))]
 	m, rw, permits := p.locks.Mutex(name), p.locks.RWMutex(name), 2+random.IntN(2)
+	semaphore, long := p.locks.Semaphore("semaphore", permits), random.IntN(8) == 0
+	if long {
+		m, rw, semaphore = m.WithTTL(longTTL), rw.WithTTL(longTTL), semaphore.WithTTL(longTTL)
+	}
 	var acquire lock.AcquireFunc
 	beliefs := []*belief{{lock: name}}
 	switch random.IntN(9) {
@@ -221,7 +228,7 @@ func (w *world) call(p *process, random *rand.Rand) {
 	case 4:
 		acquire, beliefs[0].permits = rw.TryRLock, 1000
 	case 5:
-		acquire = p.locks.Semaphore("semaphore", permits).Acquire
+		acquire = semaphore.Acquire
 		beliefs[0] = &belief{lock: "semaphore", permits: permits}
 	case 6:
 		pair := []*lock.Mutex{p.locks.Mutex("a"), p.locks.Mutex("b")}
@@ -243,6 +250,11 @@ func (w *world) call(p *process, random *rand.Rand) {
 		}
 		time.Sleep(time.Duration(random.IntN(int(100 * time.Millisecond))))
 		return
+	}
+	if long && lease.Token() != "" { // the reply may have taken as long as the time limit of a call
+		if left := leftInRedis(w.server, lease); left < longTTL-max(p.ttl, 2*time.Second)-100*time.Millisecond {
+			w.t.Errorf("%s was acquired with %v of %v", lease.Name(), left, longTTL)
+		}
 	}
 	ctx = lease.Context(ctx)
 	w.believe(p, ctx, beliefs)

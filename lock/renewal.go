@@ -50,9 +50,6 @@ func (l *Locker) tick() {
 		h.mu.Lock()
 		if h.phase.isLeased() && h.timer == nil {
 			h.scheduleLocked()
-			if h.waited { // its first lease is short
-				h.timer.Reset(0)
-			}
 		}
 		h.mu.Unlock()
 	}
@@ -175,7 +172,7 @@ func (l *Locker) renew(due []*hold) {
 				continue
 			}
 			again = []*hold{h} // the first one loads the script for the others
-			r.held, r.err = h.claim.extend(ctx, &h.secret, r.ttl)
+			r.held, r.err = h.claim.extend(ctx, l.client, &h.secret, r.ttl)
 		}
 		if r.err == nil {
 			_ = h.extended(sent, r.ttl, r.held)
@@ -204,7 +201,7 @@ func (h *hold) extend(ctx context.Context, ttl time.Duration) error {
 		return h.claim.failed("extend", h.whyEnded())
 	}
 	sent := time.Now()
-	held, err := h.claim.extend(ctx, &h.secret, ttl)
+	held, err := h.claim.extend(ctx, h.claim.locker.client, &h.secret, ttl)
 	if err == nil {
 		err = h.extended(sent, ttl, held)
 	} else {

@@ -1,0 +1,65 @@
+package lock
+
+import (
+	"context"
+	"fmt"
+)
+
+// All returns an AcquireFunc that acquires several mutexes, or none of them. It always
+// acquires them in the same order, so that two callers cannot deadlock. A mutex that is
+// given twice is acquired once, with the longer TTL. Each lock has its full TTL when the
+// call returns. The lease is lost if one of the locks is lost. MaxHold counts for each
+// lock from when it was acquired. If one is lost while All waits for another, All
+// begins again.
+func All(mutexes ...*Mutex) AcquireFunc {
+	return func(ctx context.Context) (*Lease, error) {
+		mutexes, err := distinct(mutexes)
+		if err != nil {
+			return nil, err
+		}
+		for i := 1; i < len(mutexes); i++ {
+			if mutexes[i-1].claim.key() == mutexes[i].claim.key() {
+				return nil, fmt.Errorf("lock: two mutexes of different Lockers have the key %q", mutexes[i].claim.key())
+			}
+		}
+		g, waited := newGroup(ctx, mutexes, len(mutexes)), false
+		aged := 0 // how many of the locks were held during a wait
+		for i, m := range mutexes {
+			lease, err := m.Lock(ctx)
+			if err != nil {
+				g.abandon(ctx)
+				return nil, err
+			}
+			if lease.holding.(*hold).delayed {
+				waited, aged = true, i
+			}
+			g.add(i, lease)
+		}
+		if err := g.restoreTTLs(ctx, aged); err != nil && g.held() {
+			g.abandon(ctx)
+			return nil, err
+		}
+		if !g.held() { // one was lost while the others were acquired
+			g.abandon(ctx)
+			if waited && ctx.Err() == nil {
+				return All(mutexes...)(ctx)
+			}
+			return nil, &opError{"acquire", g.name(), g.ended()}
+		}
+		return &g.lease, nil
+	}
+}
+
+// restoreTTLs extends the first n parts to their full TTLs.
+func (g *group) restoreTTLs(ctx context.Context, n int) error {
+	for i, part := range g.leases()[:n] {
+		c := &g.mutexes[i].claim
+		if err := part.Extend(ctx, c.ttl); err != nil {
+			if ctx.Err() != nil {
+				return c.failed("acquire", gaveUp(ctx))
+			}
+			return err
+		}
+	}
+	return nil
+}
