@@ -27,7 +27,7 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 // calls fn itself. So fn must tolerate that an earlier call was interrupted.
 //
 // If fn was called, Do returns its error. The context passed to fn is canceled if
-// another process may take over.
+// another process may take over. An error of fn then also matches ErrLost.
 func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
 	c, err := o.claim(id)
 	if err != nil {
@@ -43,11 +43,13 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = lease.Release(ctx) }() // if fn has failed
-	if err = fn(lease.Context(ctx)); err == nil {
-		lease.holding.(*hold).complete(o.keep)
-	}
-	return true, err
+	return true, lease.during(ctx, func(ctx context.Context, _ *Lease) error {
+		err := fn(ctx)
+		if err == nil {
+			lease.holding.(*hold).complete(o.keep)
+		}
+		return err
+	})
 }
 
 // claim returns the claim for the piece of work with the given ID. No mutex has its key.

@@ -286,3 +286,12 @@ func TestOnceIsRenewedWhileItIsRemembered(t *testing.T) {
 		require.Equal(t, 1, calls)
 	})
 }
+
+func TestOnceReportsLoss(t *testing.T) {
+	t.Parallel()
+	virtual(t, &lock.Options{NoRenew: true}, func(t *testing.T, _ *redistest.Server, locks *lock.Locker) {
+		_, err := locks.Once("report", time.Hour).Do(ctx, "1", func(ctx context.Context) error { <-ctx.Done(); return errMine })
+		require.ErrorIs(t, err, lock.ErrLost)
+		require.ErrorIs(t, err, errMine)
+	})
+}

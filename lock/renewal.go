@@ -23,8 +23,7 @@ func (h *hold) grant(sent time.Time, ttl time.Duration) {
 	h.prolongLocked(sent, ttl)
 }
 
-// prolongLocked records that the lock is held in Redis for ttl after a request was sent. The caller holds
-// h.mu.
+// prolongLocked records that the lock is held in Redis for ttl after a request was sent.
 func (h *hold) prolongLocked(sent time.Time, ttl time.Duration) {
 	h.failure = nil
 	expires := sent.Add(ttl)
@@ -33,7 +32,7 @@ func (h *hold) prolongLocked(sent time.Time, ttl time.Duration) {
 	}
 	// The holder stops earlier, because clocks run at different speeds and timers are late.
 	h.expires, h.validTo = expires, expires.Add(-min(ttl/100+2*time.Millisecond, ttl/4))
-	if h.timer != nil {
+	if h.timer != nil && h.phase.isLive() {
 		h.scheduleLocked()
 	}
 }
@@ -58,12 +57,12 @@ func (l *Locker) tick() {
 	}
 }
 
-// scheduleLocked sets the timer for the next renewal: after a third of the time that is left, or of the TTL
-// if that is shorter. If the lease is not renewed any more, it sets the timer for its end. The caller
-// holds h.mu.
+// scheduleLocked sets the timer for the next renewal: after a third of the time that is left, or of
+// the TTL if that is shorter. A lease that cannot be renewed is checked as often while it has more
+// than a TTL left, so that a loss is noticed. After that the timer is set for its end.
 func (h *hold) scheduleLocked() {
-	next := time.Until(h.validTo)
-	if ttl := h.claim.ttl; h.isRenewableLocked() {
+	next, ttl := time.Until(h.validTo), h.claim.ttl
+	if h.isRenewableLocked() || next > ttl {
 		next = min(next, max(min(next, ttl)/3, tickTime(ttl)/2))
 	}
 	if h.timer == nil {
@@ -82,8 +81,8 @@ func (h *hold) isRenewableLocked() bool {
 // limitLocked returns until when the lease may be renewed. It is zero without a limit.
 func (h *hold) limitLocked() time.Time {
 	switch opts := &h.claim.locker.opts; {
-	case opts.NoRenew: // the first lease of a waiter is shorter than the TTL
-		return h.since.Add(h.claim.ttl)
+	case opts.NoRenew:
+		return h.since
 	case opts.MaxHold > 0:
 		return h.since.Add(opts.MaxHold)
 	}
@@ -96,8 +95,8 @@ func (h *hold) wake() {
 		return
 	}
 	h.mu.Lock()
-	renew := h.phase.isLive() && h.isRenewableLocked()
-	if h.phase.isLive() {
+	renew := h.phase.isLive()
+	if renew {
 		h.scheduleLocked() // if the renewal fails, the next one follows
 	}
 	h.mu.Unlock()
@@ -185,13 +184,13 @@ func (l *Locker) renew(due []*hold) {
 	}
 }
 
-// nextTTL returns how long a renewal makes the lease last.
+// nextTTL returns how long a renewal makes the lease last. With 0, the lease is only checked.
 func (h *hold) nextTTL(now time.Time) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ttl := h.claim.ttl
 	if limit := h.limitLocked(); !limit.IsZero() {
-		ttl = max(time.Millisecond, min(ttl, limit.Sub(now).Truncate(time.Millisecond)))
+		ttl = max(0, min(ttl, limit.Sub(now).Truncate(time.Millisecond)))
 	}
 	return ttl
 }

@@ -148,3 +148,22 @@ func leftInRedis(s *redistest.Server, lease *lock.Lease) time.Duration {
 	}
 	return left
 }
+
+func TestLossIsNoticedWithoutRenewal(t *testing.T) {
+	t.Parallel()
+	for _, opts := range []*lock.Options{{NoRenew: true}, {MaxHold: time.Second}} {
+		virtual(t, opts, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+			for kind, acquire := range kinds(locks, "x") {
+				for _, after := range []time.Duration{time.Second, 18 * time.Second} {
+					lease := must(t)(acquire(ctx))
+					require.NoError(t, lease.Extend(ctx, 30*time.Second))
+					redistest.Sleep(after)
+					require.Equal(t, 30*time.Second-after, s.Mini.TTL("lock:x"), "a check renews nothing")
+					s.Mini.Del("lock:x")
+					redistest.Sleep(10 * time.Second)
+					require.False(t, lease.Held(), kind)
+				}
+			}
+		})
+	}
+}
