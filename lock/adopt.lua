@@ -1,15 +1,20 @@
 -- adopt.lua replaces the token of an exclusive holder.
 --
--- ARGV[2]  the old token
--- ARGV[3]  the new token
--- ARGV[4]  the TTL in milliseconds
+-- ARGV[2]     the new token
+-- ARGV[3]     the TTL in milliseconds
+-- ARGV[4]...  the tokens that it may replace
 --
--- Returns 1, or 0 if neither token holds the lock.
+-- Returns 1, or 0 if none of the tokens holds the lock.
 
-local old, new, ms = ARGV[2], ARGV[3], tonumber(ARGV[4])
+local new, ms = ARGV[2], tonumber(ARGV[3])
 if shared() then return 0 end
 if extend(new, ms) then return 1 end -- by an earlier run whose reply was lost
-if not extend(old, ms) then return 0 end
-redis.call('SET', lock, new, 'KEEPTTL')
-tell('lost', old)
-return 1
+for i = 4, #ARGV do
+  local old = ARGV[i]
+  if extend(old, ms) then
+    redis.call('SET', lock, new, 'KEEPTTL')
+    tell('lost', old)
+    return 1
+  end
+end
+return 0

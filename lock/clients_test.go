@@ -47,6 +47,7 @@ func everything(t *testing.T, locks *lock.Locker, name string) {
 	require.Equal(t, adopted.ID(), status.Holder)
 	require.Greater(t, fenceOf(t, adopted), first)
 	require.NoError(t, adopted.Release(ctx))
+	require.NoError(t, m.Release(ctx, mustLock(t, m).Token()))
 	lease = mustLock(t, m)
 	require.NoError(t, m.ForceUnlock(ctx))
 	require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)

@@ -13,8 +13,8 @@ var (
 	// Redis is unavailable.
 	ErrNotAcquired = errors.New("lock: not acquired")
 
-	// ErrLost is returned if a lease has expired, or if ForceUnlock or Adopt took the
-	// lock away.
+	// ErrLost is returned if a lease has expired, or if ForceUnlock, Adopt or
+	// Mutex.Release took the lock away. The last two also return it for a wrong token.
 	ErrLost = errors.New("lock: lost")
 
 	// ErrDeadlock is returned by Lock if ctx comes from a lease of the same lock and the

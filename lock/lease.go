@@ -109,8 +109,8 @@ func (l *Lease) ID() string {
 	return l.holding.id()
 }
 
-// Token returns the secret with which another process can take over the lease of a
-// mutex. See Mutex.Adopt.
+// Token returns the secret with which another process can take over or release the
+// lease of a mutex. See Mutex.Adopt and Mutex.Release.
 func (l *Lease) Token() string {
 	if l.isZero() {
 		return ""

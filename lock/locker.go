@@ -35,6 +35,7 @@ type Locker struct {
 	queues     map[string]*queue        // by lock key
 	renewals   map[renewalBatch][]*hold // that are due
 	dismissals map[string]*dismissal    // that are running, by lock key
+	adoptions  map[adoption][]any       // the tokens of those that have failed
 	ticking    bool                     // tick will be called
 	listening  bool                     // the subscription has begun
 	subscribed bool                     // and Redis has confirmed it
@@ -67,6 +68,7 @@ func newLocker(client redispatterns.Client, options *Options) (*Locker, error) {
 		queues:     map[string]*queue{},
 		renewals:   map[renewalBatch][]*hold{},
 		dismissals: map[string]*dismissal{},
+		adoptions:  map[adoption][]any{},
 		callTime:   max(opts.TTL, time.Second),
 	}
 	if l.client, err = rediscall.NewClient(client, l.callTime); err != nil {

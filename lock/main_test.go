@@ -81,9 +81,10 @@ func short(t testing.TB, d time.Duration) context.Context {
 func operations(l *lock.Locker, name string) map[string]func(context.Context) error {
 	m, rw, sem := l.Mutex(name), l.RWMutex(name), l.Semaphore(name, 1)
 	all := map[string]func(context.Context) error{
-		"Adopt":       func(ctx context.Context) error { _, err := m.Adopt(ctx, "token"); return err },
-		"Status":      func(ctx context.Context) error { _, err := m.Status(ctx); return err },
-		"ForceUnlock": m.ForceUnlock,
+		"Adopt":         func(ctx context.Context) error { _, err := m.Adopt(ctx, "token"); return err },
+		"Status":        func(ctx context.Context) error { _, err := m.Status(ctx); return err },
+		"Mutex.Release": func(ctx context.Context) error { return m.Release(ctx, "token") },
+		"ForceUnlock":   m.ForceUnlock,
 	}
 	for op, acquire := range map[string]lock.AcquireFunc{
 		"Lock": m.Lock, "TryLock": m.TryLock, "RLock": rw.RLock, "TryRLock": rw.TryRLock,

@@ -1,0 +1,89 @@
+package lock_test
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/lock"
+)
+
+func TestReleaseByToken(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		c, counted, name := s.Client(t), s.Client(t), redistest.ID()
+		locks, m := newLocker(t, c, nil), newLocker(t, counted, nil).Mutex(name)
+		lease := mustLock(t, locks.Mutex(name))
+		next := waiting(t, c, locks.RWMutex(name).RLock, name, 1)
+		require.ErrorIs(t, m.Release(ctx, "wrong"), lock.ErrLost)
+		n := redistest.Count(counted)
+		require.NoError(t, m.Release(ctx, lease.Token()))
+		require.Equal(t, 1, n.Trips())
+		reader := <-next
+		redistest.Eventually(t, func() bool { return !lease.Held() }, "the holder is told")
+		for _, token := range []string{lease.Token(), reader.Token(), "readers", ""} {
+			require.ErrorIs(t, m.Release(ctx, token), lock.ErrLost)
+		}
+		require.NoError(t, reader.Release(ctx))
+	})
+}
+
+func TestReleaseByTokenOnBrokenConnection(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		p, name := s.Proxy(t), redistest.ID()
+		holder, m := newLocker(t, s.Client(t), nil).Mutex(name), newLocker(t, p.Client(t), nil).Mutex(name)
+		p.CloseBefore(1, "evalsha")
+		require.NoError(t, m.Release(ctx, mustLock(t, holder).Token()))
+		p.CloseAfter(1, "evalsha")
+		err := m.Release(ctx, mustLock(t, holder).Token())
+		require.Error(t, err, "the outcome is unknown")
+		require.NotErrorIs(t, err, lock.ErrLost)
+		mustLock(t, holder)
+	})
+}
+
+// Redis has executed an adoption that timed out, and the request that undoes it is slow.
+func TestAdoptAgainAtOnce(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		type slow struct{}
+		m := newLocker(t, &between{s.Client(t), func(ctx context.Context, _ redis.Cmder, send func() error) error {
+			if ctx.Value(slow{}) != nil {
+				time.Sleep(100 * time.Millisecond)
+				defer time.Sleep(time.Second)
+			}
+			return send()
+		}}, nil).Mutex("x")
+		token := mustLock(t, locks.Mutex("x")).Token()
+		_, err := m.Adopt(ctx, "loads the script")
+		require.ErrorIs(t, err, lock.ErrLost)
+		_, err = m.Adopt(context.WithValue(short(t, 200*time.Millisecond), slow{}, true), token)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotEqual(t, token, owner(t, s.Client(t), "x"))
+
+		lease := must(t)(m.Adopt(ctx, token))
+		redistest.Sleep(5 * time.Second)
+		_, err = m.Adopt(ctx, token)
+		require.ErrorIs(t, err, lock.ErrLost, "a token is adopted once")
+		require.NoError(t, lease.Release(ctx))
+	})
+}
+
+func TestCommandsDoNotPrintTokens(t *testing.T) {
+	t.Parallel()
+	uuid := regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	c := &between{redistest.Mini(t).Client(t), func(_ context.Context, cmd redis.Cmder, send func() error) error {
+		if text := cmd.String() + fmt.Sprint(cmd.Args()); uuid.MatchString(text) {
+			t.Errorf("a token in %s", text)
+		}
+		return send()
+	}}
+	everything(t, newLocker(t, c, nil), "x")
+}
