@@ -19,7 +19,8 @@ func All(mutexes ...*Mutex) AcquireFunc {
 		}
 		for i := 1; i < len(mutexes); i++ {
 			if mutexes[i-1].claim.key() == mutexes[i].claim.key() {
-				return nil, fmt.Errorf("lock: two mutexes of different Lockers have the key %q", mutexes[i].claim.key())
+				key := truncate(mutexes[i].claim.key(), maxQuotedName)
+				return nil, fmt.Errorf("lock: two mutexes of different Lockers have the key %q", key)
 			}
 		}
 		g, waited := newGroup(ctx, mutexes, len(mutexes)), false

@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/redispatterns/redispatterns/internal/rediskey"
@@ -33,7 +34,7 @@ const (
 func (k kind) isShared() bool { return k == reader || k == permit }
 
 func (l *Locker) newClaim(name string, k kind, permits int) claim {
-	c := claim{locker: l, name: name, kind: k, permits: permits, ttl: l.opts.TTL, millis: l.ttl, err: rediskey.CheckName(name)}
+	c := claim{locker: l, name: name, kind: k, permits: permits, ttl: l.opts.TTL, millis: l.ttl, err: checkName(name)}
 	if c.err == nil {
 		c.setKeys(l.opts.Prefix, name)
 	}
@@ -43,7 +44,7 @@ func (l *Locker) newClaim(name string, k kind, permits int) claim {
 // setKeys sets the keys that prelude.lua describes. It builds them in one piece, because every call
 // of Locker.Mutex does this.
 func (c *claim) setKeys(prefix, name string) {
-	of := func(kind string) string { return rediskey.Companion(prefix, kind, name) }
+	of := func(kind string) string { return companion(prefix, kind, name) }
 	c.keys = [...]any{prefix + name, of("queue"), of("waiters"), of("holders")}
 }
 
@@ -77,3 +78,23 @@ func (c *claim) firstLease() time.Duration { return min(max(c.ttl, minFirstLease
 
 // maxOutage returns for how long a waiter outlasts failures of Redis.
 func (c *claim) maxOutage() time.Duration { return max(c.ttl, maxFirstLease) }
+
+// maxName is the greatest length of a name, and of an ID of a Once, in bytes.
+const maxName = 64 << 10
+
+// checkName returns an error if no lock can have this name.
+func checkName(name string) error {
+	return cmp.Or(checkLength("the name", name, maxName), rediskey.CheckName(truncate(name, maxQuotedName)))
+}
+
+// companion returns the companion key of the given kind of the lock prefix + name.
+func companion(prefix, kind, name string) string {
+	if prefix != "" {
+		return rediskey.Companion(prefix, kind, name)
+	}
+	before, after := rediskey.Tag(name)
+	if before == "" {
+		before = ":" // or the names "a" and "{a}" would share their companions
+	}
+	return "~" + kind + ":" + before + name + after
+}

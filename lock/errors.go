@@ -32,7 +32,8 @@ type opError struct {
 }
 
 func (e *opError) Error() string {
-	return fmt.Sprintf("lock: %s %q: %s", e.op, e.name, strings.TrimPrefix(e.err.Error(), "lock: "))
+	cause := strings.ReplaceAll(strings.TrimPrefix(e.err.Error(), "lock: "), ": lock: ", ": ")
+	return fmt.Sprintf("lock: %s %q: %s", e.op, truncate(e.name, maxQuotedName), truncate(cause, maxQuotedCause))
 }
 
 func (e *opError) Unwrap() error { return e.err }
@@ -57,3 +58,17 @@ func gaveUp(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrNotAcqui
 type waitedError time.Duration
 
 func (e waitedError) Error() string { return fmt.Sprintf("waited for %v", time.Duration(e)) }
+
+// How many bytes an error shows.
+const (
+	maxQuotedName  = 128
+	maxQuotedCause = 2048 // an error of Redis can contain the key
+)
+
+// truncate cuts a text that has more than limit bytes, and marks the cut.
+func truncate(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "?") + "..."
+}

@@ -34,7 +34,7 @@ func Majority(mutexes ...*Mutex) AcquireFunc {
 		for refused := false; ; refused = true {
 			lease, err := tryMajority(ctx, mutexes)
 			if err != nil && refused && ctx.Err() != nil {
-				return nil, fmt.Errorf("%w: %w", ErrNotAcquired, err)
+				return nil, mutexes[0].claim.failed("acquire", gaveUp(ctx))
 			}
 			if !errors.Is(err, ErrNotAcquired) || ctx.Value(oneAttempt{}) != nil {
 				return lease, err

@@ -109,7 +109,7 @@ func FuzzName(f *testing.F) {
 	locks := newLocker(f, c, &lock.Options{NoRenew: true, TTL: time.Hour})
 	f.Fuzz(func(t *testing.T, name string) {
 		lease, err := locks.Mutex(name).TryLock(ctx)
-		if rediskey.CheckName(name) != nil {
+		if rediskey.CheckName(name) != nil || len(name) > 64<<10 {
 			require.Error(t, err)
 			redistest.OneLine(t, err)
 			return

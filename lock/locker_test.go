@@ -23,6 +23,7 @@ func TestBadOptions(t *testing.T) {
 		"Options.TTL is 2562047h":                              {TTL: math.MaxInt64},
 		"Options.MaxHold is -1ns, must not be negative":        {MaxHold: -1},
 		"Options.Replicas is -1, must not be negative":         {Replicas: -1},
+		"must be empty with Options.NoPrefix":                  {Prefix: "a:", NoPrefix: true},
 		`the prefix "a{b:" has a { but no {tag}`:               {Prefix: "a{b:"},
 	} {
 		_, err := lock.New(c, opts)

@@ -8,8 +8,8 @@ import (
 // A Mutex is held by one caller at a time. It is safe for concurrent use.
 type Mutex struct{ claim claim }
 
-// Mutex returns the mutex with the given name. If the name is empty, its methods return
-// an error.
+// Mutex returns the mutex with the given name. If the name is empty, begins with ~ or is
+// longer than 64 KiB, its methods return an error.
 func (l *Locker) Mutex(name string) *Mutex { return &Mutex{l.newClaim(name, mutex, 1)} }
 
 // WithTTL returns a copy of m whose leases have the given TTL instead of Options.TTL. Both

@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -21,7 +22,7 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 
 // Do calls fn, unless a call with the same ID has already succeeded. It reports whether
 // it called fn. The ID identifies the piece of work: the date of a nightly report, for
-// example, or the ID of an event. An empty ID is an error.
+// example, or the ID of an event. An ID that is empty or above 64 KiB is an error.
 //
 // If another process is doing the work, Do waits. If that process fails or crashes, Do
 // calls fn itself. So fn must tolerate that an earlier call was interrupted.
@@ -60,7 +61,11 @@ func (o *Once) claim(id string) (*claim, error) {
 	case strings.Contains(o.name, ":"):
 		return nil, errors.New("the name contains a colon") // "a:b" + "c" and "a" + "b:c" would be the same
 	}
-	if err := checkTime("the time to remember", o.keep); err != nil {
+	if err := cmp.Or(
+		checkLength("the name", o.name, maxName),
+		checkLength("the ID", id, maxName),
+		checkTime("the time to remember", o.keep),
+	); err != nil {
 		return nil, err
 	}
 	c := &claim{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}

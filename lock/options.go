@@ -14,6 +14,10 @@ type Options struct {
 	// Prefix precedes every Redis key. The default is "lock:".
 	Prefix string
 
+	// NoPrefix makes the key of a lock exactly its name, so that a Mutex excludes programs
+	// that lock the same key with redsync or redislock. Prefix must be empty.
+	NoPrefix bool
+
 	// TTL is how long a lock stays held after its holder has crashed. The default is 10
 	// seconds. If that process also waited for the lock, it can take 5 seconds, even
 	// with a shorter TTL. Mutex.WithTTL sets another TTL for one lock.
@@ -43,7 +47,11 @@ func (o *Options) withDefaults() (Options, error) {
 		o = &Options{}
 	}
 	opts := *o
-	opts.Prefix = cmp.Or(opts.Prefix, "lock:")
+	if !opts.NoPrefix {
+		opts.Prefix = cmp.Or(opts.Prefix, "lock:")
+	} else if opts.Prefix != "" {
+		return opts, fmt.Errorf("Options.Prefix is %q, must be empty with Options.NoPrefix", opts.Prefix)
+	}
 	opts.TTL = cmp.Or(opts.TTL, 10*time.Second)
 	if err := rediskey.CheckPrefix(opts.Prefix); err != nil {
 		return opts, err
@@ -68,6 +76,14 @@ const maxTime = 100 * 365 * 24 * time.Hour
 func checkTime(name string, d time.Duration) error {
 	if d < time.Millisecond || d > maxTime {
 		return fmt.Errorf("%s is %v, must be at least 1ms and at most %v", name, d, maxTime)
+	}
+	return nil
+}
+
+// checkLength returns an error if text has more than limit bytes.
+func checkLength(name, text string, limit int) error {
+	if len(text) > limit {
+		return fmt.Errorf("%s has %d bytes, must have at most %d", name, len(text), limit)
 	}
 	return nil
 }
