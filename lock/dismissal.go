@@ -16,7 +16,8 @@ const (
 // A dismissal collects the tokens of callers that have given up one lock.
 type dismissal struct {
 	tokens []any
-	late   []any // those of them that a late request may still make holders
+	late   []any         // those of them that a late request may still make holders
+	ttl    time.Duration // the longest of their TTLs
 }
 
 // dismissLater releases in the background what the tokens may have acquired. If late is set, it does so
@@ -39,7 +40,7 @@ func (c *claim) dismissLater(ctx context.Context, late bool, tokens ...any) {
 		l.mu.Unlock()
 		return
 	}
-	d.tokens = append(d.tokens, tokens...)
+	d.tokens, d.ttl = append(d.tokens, tokens...), max(d.ttl, c.ttl)
 	if late {
 		d.late = append(d.late, tokens...)
 	}
@@ -56,10 +57,13 @@ func (c *claim) dismissAll(ctx context.Context, d *dismissal) {
 	l.mu.Lock()
 	for len(d.tokens) > 0 {
 		n := min(len(d.tokens), maxDismissed)
-		tokens, late := d.tokens[:n], d.late
+		tokens, late, expires := d.tokens[:n], d.late, time.Now().Add(d.ttl)
 		d.tokens, d.late = d.tokens[n:], nil
 		l.mu.Unlock()
 		err := rediscall.Cleanup(ctx, func(ctx context.Context) error { return c.dismiss(ctx, tokens) })
+		if err != nil {
+			l.sweepLater(orphan{c, tokens, expires})
+		}
 		if len(late) > 0 {
 			time.AfterFunc(lateness, func() {
 				if l.closing.Err() == nil {

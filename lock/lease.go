@@ -61,8 +61,8 @@ func (l *Lease) Fence(ctx context.Context) (int64, error) {
 }
 
 // Release releases the lock. It also works if ctx is done. It returns ErrLost if the
-// lease was lost. After any other error the lock expires by itself, so most callers can
-// ignore the error.
+// lease was lost. After any other error the release is retried in the background until
+// the lock expires, so most callers can ignore the error.
 func (l *Lease) Release(ctx context.Context) error {
 	if l.isZero() {
 		return ErrLost

@@ -16,6 +16,9 @@ import (
 )
 
 // A Locker creates locks. A process needs only one. It is safe for concurrent use.
+//
+// While it is in use, a Locker has one Pub/Sub connection. After 10 seconds without a lease
+// or a waiter it has no connection and no goroutine, even without Close.
 type Locker struct {
 	callTime   time.Duration     // how long a call to Redis may take
 	client     *rediscall.Client // ends calls after callTime
@@ -30,15 +33,18 @@ type Locker struct {
 	close   context.CancelFunc
 	running sync.WaitGroup // what run has started
 
-	mu         sync.Mutex
-	holds      map[string]*hold         // all leases and all calls that want one, by their tokens
-	queues     map[string]*queue        // by lock key
-	renewals   map[renewalBatch][]*hold // that are due
-	dismissals map[string]*dismissal    // that are running, by lock key
-	adoptions  map[adoption][]any       // the tokens of those that have failed
-	ticking    bool                     // tick will be called
-	listening  bool                     // the subscription has begun
-	subscribed bool                     // and Redis has confirmed it
+	mu            sync.Mutex
+	holds         map[string]*hold         // all leases and all calls that want one, by their tokens
+	queues        map[string]*queue        // by lock key
+	renewals      map[renewalBatch][]*hold // that are due
+	dismissals    map[string]*dismissal    // that are running, by lock key
+	adoptions     map[adoption][]any       // the tokens of those that have failed
+	ticking       bool                     // tick will be called
+	idle          *time.Timer              // calls rest; nil until it is needed
+	orphans       []orphan                 // that the next sweep releases
+	sweeping      bool                     // sweep runs or will be called
+	stopListening context.CancelFunc       // nil unless the subscription has begun
+	subscribed    bool                     // Redis has confirmed the subscription
 }
 
 // New returns a Locker. It does not contact Redis.
@@ -88,6 +94,9 @@ func (l *Locker) Close() error {
 	l.close()
 	for _, q := range l.queues {
 		q.close()
+	}
+	if l.idle != nil {
+		l.idle.Stop()
 	}
 	holds := l.holds
 	l.holds = nil

@@ -41,8 +41,9 @@ func (h *hold) release(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
+		h.unsure = true // the lock may be released in the background before the caller tries again
+		h.claim.locker.sweepLater(orphan{h.claim, []any{h.secret}, h.deadline()})
 		if ctx.Err() != nil {
-			h.unsure = true
 			h.claim.dismissLater(ctx, false, &h.secret)
 		}
 		err = h.claim.failed("release", err)

@@ -37,26 +37,6 @@ func (h *hold) prolongLocked(sent time.Time, ttl time.Duration) {
 	}
 }
 
-// tickTime returns how long a lease with the given TTL can do without a timer.
-func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
-
-// tick starts the timers of leases that have none, and calls itself again while there are leases.
-// Most leases end before they need a timer.
-func (l *Locker) tick() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, h := range l.holds {
-		h.mu.Lock()
-		if h.phase.isLeased() && h.timer == nil {
-			h.scheduleLocked()
-		}
-		h.mu.Unlock()
-	}
-	if l.ticking = len(l.holds) > 0; l.ticking {
-		time.AfterFunc(l.tickTime, l.tick)
-	}
-}
-
 // scheduleLocked sets the timer for the next renewal: after a third of the time that is left, or of
 // the TTL if that is shorter. A lease that cannot be renewed is checked as often while it has more
 // than a TTL left, so that a loss is noticed. After that the timer is set for its end.

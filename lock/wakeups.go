@@ -17,20 +17,21 @@ import (
 // listen subscribes to the channel of this Locker, unless that has been done. The caller holds
 // l.mu.
 func (l *Locker) listen() {
-	if l.listening {
+	if l.stopListening != nil {
 		return
 	}
-	l.listening = true
+	ctx, stop := context.WithCancel(l.closing)
+	l.stopListening = stop
 	if topology.IsRing(l.client.Redis) {
 		return // it would subscribe on one server only, and so its waiters poll more often
 	}
 	l.run(func() {
-		subscription := l.client.Redis.Subscribe(l.closing, l.channels.(string)+l.id.String()[:half])
-		defer context.AfterFunc(l.closing, func() { _ = subscription.Close() })()
+		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.id.String()[:half])
+		defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
 		for received := range subscription.ChannelWithSubscriptions() { // it reconnects if necessary
 			switch m := received.(type) {
 			case *redis.Subscription:
-				l.catchUp()
+				l.catchUp(ctx)
 			case *redis.Message:
 				l.hear(m.Payload)
 			}
@@ -40,8 +41,12 @@ func (l *Locker) listen() {
 
 // catchUp makes all queues poll and renews all leases, because messages may have been lost before the
 // subscription.
-func (l *Locker) catchUp() {
+func (l *Locker) catchUp(listening context.Context) {
 	l.mu.Lock()
+	if listening.Err() != nil {
+		l.mu.Unlock()
+		return
+	}
 	l.subscribed = true
 	for _, q := range l.queues {
 		q.pollAt(time.Time{})
@@ -92,7 +97,7 @@ func (l *Locker) hear(message string) {
 	case word == "lost" && h != nil && !waits:
 		h.lose("it was taken away")
 	case word != "lost" && word != "poll" && h == nil: // a request was late, and no caller wants the lock any more
-		c := &claim{locker: l}
+		c := &claim{locker: l, ttl: l.opts.TTL}
 		c.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
 		c.dismissLater(l.closing, false, rediscall.Secret(token))
 	}

@@ -1,0 +1,48 @@
+package lock
+
+import "time"
+
+// idleTime is how long an unused Locker keeps its subscription. It leaves some of the documented 10
+// seconds for closing the connection.
+const idleTime = 7 * time.Second
+
+// tickTime returns how long a lease with the given TTL can do without a timer.
+func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
+
+// tick starts the timers of leases that have none, because most leases end before they need one. It
+// calls itself again while there are live holds.
+func (l *Locker) tick() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closing.Err() != nil {
+		return
+	}
+	l.ticking = false
+	for _, h := range l.holds {
+		h.mu.Lock()
+		l.ticking = l.ticking || h.phase.isLive()
+		if h.phase.isLeased() && h.timer == nil {
+			h.scheduleLocked()
+		}
+		h.mu.Unlock()
+	}
+	switch {
+	case l.ticking:
+		time.AfterFunc(l.tickTime, l.tick)
+	case l.idle == nil:
+		l.idle = time.AfterFunc(idleTime, l.rest)
+	default:
+		l.idle.Reset(idleTime)
+	}
+}
+
+// rest ends the subscription, unless the Locker is in use again. The next hold starts a new one.
+func (l *Locker) rest() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ticking || l.stopListening == nil {
+		return
+	}
+	l.stopListening()
+	l.stopListening, l.subscribed = nil, false
+}
