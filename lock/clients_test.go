@@ -198,7 +198,7 @@ func TestSlotMoves(t *testing.T) {
 	redistest.Eventually(t, func() bool {
 		var left atomic.Int32
 		err := plain.ForEachMaster(ctx, func(ctx context.Context, c *redis.Client) error {
-			for _, key := range c.Keys(ctx, "*").Val() {
+			for _, key := range keysWithoutLabels(c) {
 				if !strings.HasPrefix(key, "lock:~fence:") && !strings.HasPrefix(key, "lock:~once:") {
 					left.Add(1)
 				}

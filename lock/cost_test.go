@@ -184,7 +184,7 @@ func TestThousandWaiters(t *testing.T) {
 		require.NoError(t, crowded.Close())
 		redistest.Eventually(t, func() bool { return len(channels(t, c, "*")) == 1 }, "only the holder's channel is left")
 		redistest.Eventually(t, func() bool { return runtime.NumGoroutine() < goroutines+many/100 }, "the waiters' goroutines end")
-		redistest.Eventually(t, func() bool { return c.DBSize(ctx).Val() == 0 }, "nothing is left in Redis")
+		redistest.Eventually(t, func() bool { return len(keysWithoutLabels(c)) == 0 }, "nothing is left in Redis")
 	}
 }
 

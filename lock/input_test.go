@@ -116,18 +116,18 @@ func FuzzName(f *testing.F) {
 		}
 		require.NoError(t, err)
 		fenceOf(t, lease)
-		require.ElementsMatch(t, []string{key(name), fenceKey(name)}, c.Keys(ctx, "*").Val())
+		require.ElementsMatch(t, []string{key(name), fenceKey(name)}, keysWithoutLabels(c))
 		_, err = locks.RWMutex(name).TryRLock(ctx)
 		require.ErrorIs(t, err, lock.ErrNotAcquired)
 		redistest.OneLine(t, err)
 		require.NoError(t, lease.Release(ctx))
 		permit := must(t)(locks.Semaphore(name, 2).TryAcquire(ctx))
-		for _, k := range c.Keys(ctx, "*").Val() {
+		for _, k := range keysWithoutLabels(c) {
 			require.Equal(t, rediskey.Slot(key(name)), rediskey.Slot(k), k)
 		}
 		require.NoError(t, permit.Release(ctx))
 		c.Del(ctx, fenceKey(name))
-		require.Empty(t, c.Keys(ctx, "*").Val())
+		require.Empty(t, keysWithoutLabels(c))
 	})
 }
 

@@ -39,12 +39,13 @@ type Locker struct {
 	renewals      map[renewalBatch][]*hold // that are due
 	dismissals    map[string]*dismissal    // that are running, by lock key
 	adoptions     map[adoption][]any       // the tokens of those that have failed
-	ticking       bool                     // tick will be called
-	idle          *time.Timer              // calls rest; nil until it is needed
-	orphans       []orphan                 // that the next sweep releases
-	sweeping      bool                     // sweep runs or will be called
-	stopListening context.CancelFunc       // nil unless the subscription has begun
-	subscribed    bool                     // Redis has confirmed the subscription
+	label         labelState
+	ticking       bool               // tick will be called
+	idle          *time.Timer        // calls rest; nil until it is needed
+	orphans       []orphan           // that the next sweep releases
+	sweeping      bool               // sweep runs or will be called
+	stopListening context.CancelFunc // nil unless the subscription has begun
+	subscribed    bool               // Redis has confirmed the subscription
 }
 
 // New returns a Locker. It does not contact Redis.
@@ -90,7 +91,8 @@ func newLocker(client redispatterns.Client, options *Options) (*Locker, error) {
 // Close cancels all waiting calls and the context of every lease. It does not release
 // the locks, because the work under them may not have stopped yet. They expire.
 func (l *Locker) Close() error {
-	l.mu.Lock() // from now on, run starts nothing
+	l.mu.Lock()                            // from now on, run starts nothing
+	holdsNothing := l.closing.Err() == nil // a second Close cannot tell
 	l.close()
 	for _, q := range l.queues {
 		q.close()
@@ -102,9 +104,14 @@ func (l *Locker) Close() error {
 	l.holds = nil
 	l.mu.Unlock()
 	for _, h := range holds {
-		h.end(phaseClosed, ErrClosed)
+		if h.end(phaseClosed, ErrClosed) {
+			holdsNothing = false
+		}
 	}
 	l.running.Wait()
+	if holdsNothing {
+		l.dropLabel()
+	}
 	return nil
 }
 

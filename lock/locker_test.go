@@ -3,6 +3,7 @@ package lock_test
 import (
 	"context"
 	"math"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ func TestBadOptions(t *testing.T) {
 		"Options.MaxHold is -1ns, must not be negative":        {MaxHold: -1},
 		"Options.Replicas is -1, must not be negative":         {Replicas: -1},
 		"must be empty with Options.NoPrefix":                  {Prefix: "a:", NoPrefix: true},
+		"Options.Label has 1025 bytes":                         {Label: strings.Repeat("x", 1025)},
 		`the prefix "a{b:" has a { but no {tag}`:               {Prefix: "a{b:"},
 	} {
 		_, err := lock.New(c, opts)

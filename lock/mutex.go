@@ -26,7 +26,8 @@ func (m *Mutex) Lock(ctx context.Context) (*Lease, error) { return m.claim.acqui
 // TryLock acquires the lock if it is free. Otherwise it returns ErrNotAcquired.
 func (m *Mutex) TryLock(ctx context.Context) (*Lease, error) { return m.claim.acquire(ctx, false) }
 
-// Status returns the current state of the lock.
+// Status returns the current state of the lock. Reading the label of another Locker takes
+// a second round trip.
 func (m *Mutex) Status(ctx context.Context) (Status, error) { return m.claim.status(ctx) }
 
 // ForceUnlock takes the lock away from its holder. It is meant for operators.
@@ -47,4 +48,8 @@ type Status struct {
 	Holder  string        // Lease.ID of the holder; empty for readers and semaphores
 	TTL     time.Duration // until the lock expires if it is not renewed
 	Waiters int           // calls that wait for the lock, at most 100 of each process
+
+	// Label is the holder's Options.Label. It is best effort: it is stored in the background,
+	// and can be empty in the first 200 ms of a lease. It is empty for readers and semaphores.
+	Label string `json:",omitempty"`
 }

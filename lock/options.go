@@ -37,6 +37,10 @@ type Options struct {
 	// less likely to lose the lock, but still can. The default is 0.
 	Replicas int
 
+	// Label tells operators who holds a mutex: see Status.Label. It has at most 1024 bytes.
+	// The default is the host name and the process ID, such as "web-3:4711".
+	Label string
+
 	// Observe, if not nil, is called for every event. It must not block.
 	Observe func(ctx context.Context, e Event)
 }
@@ -66,7 +70,8 @@ func (o *Options) withDefaults() (Options, error) {
 	if opts.Replicas < 0 {
 		return opts, fmt.Errorf("Options.Replicas is %d, must not be negative", opts.Replicas)
 	}
-	return opts, nil
+	opts.Label = cmp.Or(opts.Label, defaultLabel())
+	return opts, checkLength("Options.Label", opts.Label, maxLabel)
 }
 
 // maxTime is a time that both Redis and time.Time can add to the present.

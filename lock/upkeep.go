@@ -10,7 +10,7 @@ const idleTime = 7 * time.Second
 func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
 
 // tick starts the timers of leases that have none, because most leases end before they need one. It
-// calls itself again while there are live holds.
+// also refreshes the label, and calls itself again while there are live holds.
 func (l *Locker) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -18,14 +18,19 @@ func (l *Locker) tick() {
 		return
 	}
 	l.ticking = false
+	var lastExpiry time.Time // of a mutex
 	for _, h := range l.holds {
 		h.mu.Lock()
 		l.ticking = l.ticking || h.phase.isLive()
 		if h.phase.isLeased() && h.timer == nil {
 			h.scheduleLocked()
 		}
+		if h.phase.isLeased() && h.claim.kind == mutex {
+			lastExpiry = later(lastExpiry, h.expires)
+		}
 		h.mu.Unlock()
 	}
+	l.keepLabelLocked(lastExpiry)
 	switch {
 	case l.ticking:
 		time.AfterFunc(l.tickTime, l.tick)
@@ -45,4 +50,5 @@ func (l *Locker) rest() {
 	}
 	l.stopListening()
 	l.stopListening, l.subscribed = nil, false
+	l.run(l.dropLabel)
 }

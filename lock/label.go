@@ -1,0 +1,84 @@
+package lock
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+)
+
+const (
+	maxLabel     = 1024             // bytes
+	labelRefresh = 10 * time.Second // restores a label that Redis has lost
+	labelRetry   = time.Second      // after a failed write
+	labelTimeout = 500 * time.Millisecond
+	maxLabelLife = 24 * time.Hour // without a refresh
+)
+
+// defaultLabel returns the host name and the process ID.
+var defaultLabel = sync.OnceValue(func() string {
+	host, _ := os.Hostname()
+	return fmt.Sprintf("%s:%d", cmp.Or(host, "unknown"), os.Getpid())
+})
+
+// A labelState is what a Locker knows of its label in Redis. The label is written in the background,
+// so that a free lock stays one command. It is guarded by the Locker's mutex.
+type labelState struct {
+	busy   bool      // a request is under way
+	stored bool      // the key may exist
+	covers time.Time // the latest write was for leases that expire before this time
+	due    time.Time // of the next write
+}
+
+// labelKey returns the key of the label of the Locker that has made a token.
+func (l *Locker) labelKey(token string) string { return l.opts.Prefix + "~label:" + token[:half] }
+
+// keepLabelLocked makes the label outlast a lease that expires at the given time. So the label of a
+// process that has frozen or crashed remains for as long as its locks do.
+func (l *Locker) keepLabelLocked(expires time.Time) {
+	now := time.Now()
+	if !expires.After(now) || l.label.busy || (now.Before(l.label.due) && expires.Before(l.label.covers)) {
+		return
+	}
+	l.label = labelState{busy: true, stored: true, covers: expires.Add(labelRefresh), due: now.Add(labelRefresh)}
+	life := min(l.label.covers.Sub(now), maxLabelLife)
+	l.run(func() {
+		err := l.setLabel(life)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.label.busy = false
+		if err != nil {
+			l.label.due = time.Now().Add(labelRetry)
+		}
+	})
+}
+
+// dropLabel deletes the label of a Locker that holds nothing. If that fails, the label expires.
+func (l *Locker) dropLabel() {
+	l.mu.Lock()
+	if !l.label.stored || l.label.busy || l.sweeping {
+		l.mu.Unlock()
+		return
+	}
+	l.label = labelState{busy: true}
+	l.mu.Unlock()
+	_ = l.deleteLabel()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.label.busy = false
+}
+
+// labelOf returns the label of the Locker that has made a token, or "" if it is unknown.
+func (l *Locker) labelOf(ctx context.Context, token string) string {
+	own := l.id.String()
+	switch {
+	case len(token) != len(own): // another library holds the lock
+		return ""
+	case token[:half] == own[:half]:
+		return l.opts.Label
+	}
+	label, _ := l.getLabel(ctx, token)
+	return label
+}
