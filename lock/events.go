@@ -2,6 +2,8 @@ package lock
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"time"
 )
 
@@ -24,7 +26,7 @@ const (
 	NotAcquired           // another holder has the lock
 	Released
 	Lost   // the lease expired, or the lock was taken away
-	Failed // Redis did not acquire, renew or release a lock
+	Failed // Redis did not acquire, renew or release a lock, or refuses PUBLISH
 )
 
 var kindNames = [...]string{"", "acquired", "not acquired", "released", "lost", "failed"}
@@ -49,4 +51,18 @@ func (h *hold) report(e Event) {
 		e.Held = time.Since(h.began)
 	}
 	observe(context.WithoutCancel(h.ctx), e)
+}
+
+// reportMuted reports that PUBLISH fails in scripts, once per Locker. Without Options.Observe, it logs.
+func (c *claim) reportMuted(refusal string) {
+	l := c.locker
+	if l.mutedReported.Swap(true) {
+		return
+	}
+	const problem = "lock: PUBLISH fails in scripts, so waiters fall back to polling"
+	if l.opts.Observe == nil {
+		slog.Warn(problem, "err", refusal)
+		return
+	}
+	l.opts.Observe(context.Background(), Event{Kind: Failed, Name: c.name, Err: fmt.Errorf("%s: %s", problem, refusal)})
 }

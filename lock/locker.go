@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -28,6 +29,8 @@ type Locker struct {
 	tickTime   time.Duration
 	id         uuid.UUID // its first half is that of every token
 	channels   any       // what the names of all channels begin with
+
+	mutedReported atomic.Bool // that PUBLISH fails
 
 	closing context.Context // is done after Close
 	close   context.CancelFunc

@@ -17,9 +17,11 @@ local function shared()
   return value == 'readers' or value == 'permits'
 end
 
+local published -- the reply to the latest PUBLISH: a number, or an error
+
 -- tell sends a message to the process that made the token.
 local function tell(word, token)
-  redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, 18), word .. ' ' .. token .. ' ' .. lock)
+  published = redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, 18), word .. ' ' .. token .. ' ' .. lock)
 end
 
 -- admits reports whether one more may hold the lock. If the set of holders was evicted, their

@@ -11,11 +11,12 @@ import (
 )
 
 const (
-	maxStanding = 100             // waiters of one process in the queue in Redis; the others wait behind them
-	pollPause   = time.Second     // between two polls, if nothing happens; at most half a first lease
-	waiterLife  = 3 * pollPause   // how long a waiter stays in the queue without a poll
-	deafPause   = pollPause / 10  // between two polls if no messages arrive
-	linger      = 2 * time.Second // how long a queue remains after a caller had to wait; the next one joins it at once
+	maxStanding   = 100             // waiters of one process in the queue in Redis; the others wait behind them
+	pollPause     = time.Second     // between two polls, if nothing happens; at most half a first lease
+	waiterLife    = 3 * pollPause   // how long a waiter stays in the queue without a poll
+	deafPause     = pollPause / 10  // between two polls if no messages arrive
+	minMutedPause = deafPause / 10  // between two polls of a busy queue if PUBLISH fails
+	linger        = 2 * time.Second // how long a queue remains after a caller had to wait; the next one joins it at once
 
 	// A waiter gets the lock for this time, and extends it to the TTL before its call returns. If its
 	// process has died, the lock is blocked only for this time.
@@ -36,6 +37,8 @@ type queue struct {
 	polling bool      // its reply has not arrived
 	due     time.Time // when all waiters are to be polled for
 	refused time.Time // when a caller last had to wait
+	moved   time.Time // when a waiter last came or went
+	muted   bool      // PUBLISH fails in scripts
 	timer   *time.Timer
 }
 
@@ -74,7 +77,7 @@ func (h *hold) wait(refused bool) error {
 	} else if n := len(q.waiters); n >= maxStanding { // no poll will name it for now
 		w.state = q.waiters[n-1].state
 	}
-	h.waiter = w
+	h.waiter, q.moved = w, time.Now()
 	q.waiters = append(q.waiters, w)
 	q.next()
 	l.mu.Unlock()
@@ -113,7 +116,7 @@ func (w *waiter) leave(err error) error {
 func (q *queue) finish(w *waiter, err error) {
 	if i := slices.Index(q.waiters, w); i >= 0 {
 		q.waiters = slices.Delete(q.waiters, i, i+1)
-		w.hold.waiter = nil
+		w.hold.waiter, q.moved = nil, time.Now()
 		w.result <- err
 		q.next()
 	}
@@ -152,15 +155,21 @@ func (q *queue) next() {
 		w.poll, w.polled = q.polls, now
 	}
 	number := q.polls
-	l.run(func() { q.poll(number, named, now) })
+	l.run(func() { q.poll(number, all, named, now) })
 }
 
-// poll sends a poll and applies the reply.
-func (q *queue) poll(number int, named []*waiter, sent time.Time) {
+// poll sends a poll and applies the reply. The periodic polls also probe PUBLISH.
+func (q *queue) poll(number int, probe bool, named []*waiter, sent time.Time) {
 	l, ctx := q.claim.locker, context.Background()
-	reply, err := q.claim.poll(ctx, number, named)
+	reply, err := q.claim.poll(ctx, number, probe, named)
+	if reply.refusal != "" {
+		q.claim.reportMuted(reply.refusal)
+	}
 	l.mu.Lock()
 	if err == nil {
+		if probe {
+			q.muted = reply.refusal != ""
+		}
 		q.apply(reply, sent)
 	} else {
 		q.fail(err)
@@ -195,7 +204,9 @@ func (q *queue) apply(reply pollReply, sent time.Time) {
 		q.refused = time.Now()
 	}
 	pause := pollPause - rand.N(pollPause/10) // so that processes do not poll together
-	if !l.subscribed {
+	if q.muted {                              // a queue that has just moved is likely to move again
+		pause = min(max(time.Since(q.moved)/4, minMutedPause), deafPause)
+	} else if !l.subscribed {
 		pause = deafPause
 	}
 	if reply.change >= 0 {

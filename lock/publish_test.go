@@ -1,0 +1,53 @@
+package lock_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/lock"
+)
+
+func TestWaitersPollFastIfPublishFails(t *testing.T) {
+	t.Parallel()
+	var seen events
+	virtual(t, &lock.Options{Observe: seen.observe}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		s.Mini.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
+			if command == "PUBLISH" {
+				peer.WriteError("ERR not in this slot")
+			}
+			return command == "PUBLISH"
+		})
+		for held, most := range map[time.Duration]time.Duration{
+			5 * time.Millisecond: 10 * time.Millisecond, 1100 * time.Millisecond: 100 * time.Millisecond,
+		} {
+			m := locks.Mutex(held.String())
+			lease, began := mustLock(t, m), time.Now()
+			time.AfterFunc(held, func() { _ = lease.Release(ctx) })
+			must(t)(m.Lock(ctx))
+			require.LessOrEqual(t, time.Since(began), held+most)
+		}
+		failed := slices.DeleteFunc(seen.take(), func(e lock.Event) bool { return e.Kind != lock.Failed })
+		require.Len(t, failed, 1)
+		require.ErrorContains(t, failed[0].Err, "PUBLISH fails in scripts")
+	})
+}
+
+func TestFailingPublishIsLoggedOnce(t *testing.T) {
+	s, _ := redistest.Own(t)
+	c, log := s.Client(t), redistest.CaptureLog(t)
+	require.NoError(t, c.Do(ctx, "acl", "setuser", "default", "-publish").Err())
+	locks := newLocker(t, c, nil)
+	for _, name := range []string{"a", "b"} {
+		lease := mustLock(t, locks.Mutex(name))
+		next := waiting(t, c, locks.Mutex(name).Lock, name, 1)
+		require.NoError(t, lease.Release(ctx))
+		<-next
+	}
+	require.Len(t, log.Lines(), 1)
+	require.Contains(t, log.Lines()[0], "PUBLISH fails in scripts")
+}
