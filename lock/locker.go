@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/logging"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
@@ -31,6 +32,7 @@ type Locker struct {
 	channels   any       // what the names of all channels begin with
 
 	mutedReported atomic.Bool // that PUBLISH fails
+	campaignLog   logging.Throttle
 
 	closing context.Context // is done after Close
 	close   context.CancelFunc

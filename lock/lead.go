@@ -1,0 +1,77 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+)
+
+// maxCampaignPause limits the backoff of Lead while Redis fails.
+const maxCampaignPause = time.Second
+
+// Lead takes part in a leader election for the mutex with the given name, and calls fn
+// whenever this process becomes the leader. The context passed to fn is canceled when
+// the leadership ends, and fn must then return. Lead campaigns again after a lost lease
+// and after an outage of any length. Calls of fn never overlap.
+//
+// Lead returns ctx.Err() when ctx is done, and ErrClosed when the Locker is closed. If fn
+// returns while still leading, Lead returns its result. In each case Lead waits for fn
+// and releases the mutex, so that the next leader starts at once.
+//
+// Failures of Redis go to Options.Observe, or are logged if there is none. NoRenew and
+// MaxHold limit the length of each term.
+func (l *Locker) Lead(ctx context.Context, name string, fn func(context.Context, *Lease) error) error {
+	m := l.Mutex(name)
+	switch {
+	case m.claim.err != nil:
+		return m.claim.failed("lead", m.claim.err)
+	case fn == nil:
+		return errNil
+	}
+	candidacy, cancel := context.WithCancel(ctx) // also ends with the Locker
+	defer cancel()
+	defer context.AfterFunc(l.closing, cancel)()
+	for {
+		lost := false
+		lease, err := m.campaign(candidacy)
+		if err == nil {
+			lost, err = lease.serveTerm(ctx, fn)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case l.closing.Err() != nil:
+			return ErrClosed
+		case !lost:
+			return err
+		}
+	}
+}
+
+// campaign acquires the mutex. It retries with backoff until ctx is done, unless the error is permanent.
+func (m *Mutex) campaign(ctx context.Context) (*Lease, error) {
+	l := m.claim.locker
+	for pause := retryPause; ; pause = min(2*pause, maxCampaignPause) {
+		lease, err := m.Lock(ctx)
+		permanent := errors.Is(err, ErrClosed) || errors.Is(err, ErrDeadlock) || errors.Is(err, redis.ErrClosed)
+		if err == nil || permanent || ctx.Err() != nil {
+			return lease, err
+		}
+		if l.opts.Observe == nil {
+			l.campaignLog.Log(ctx, slog.LevelWarn, "lock: leader election failed, retrying", "err", err)
+		}
+		rediscall.Sleep(ctx, pause/2+rand.N(pause/2))
+	}
+}
+
+// serveTerm calls fn and releases the lease, even if fn panics. It reports whether the lease was lost.
+func (l *Lease) serveTerm(ctx context.Context, fn func(context.Context, *Lease) error) (lost bool, err error) {
+	defer func() { lost = errors.Is(l.Release(ctx), ErrLost) }()
+	return false, fn(l.Context(ctx), l)
+}
