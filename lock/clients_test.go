@@ -79,6 +79,10 @@ func everything(t *testing.T, locks *lock.Locker, name string) {
 	require.True(t, did(t, daily, name, errMine))
 	require.True(t, did(t, daily, name, nil))
 	require.False(t, did(t, daily, name, nil))
+	require.NoError(t, daily.Forget(ctx, name))
+	require.Equal(t, answer{"first", true, nil}, ask(daily, name, "first"))
+	require.Equal(t, answer{"first", false, nil}, ask(daily, name, "second"))
+	require.NoError(t, daily.Forget(ctx, name))
 }
 
 func TestReplicasConfirm(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -47,11 +49,84 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 	return true, lease.during(ctx, func(ctx context.Context, _ *Lease) error {
 		err := fn(ctx)
 		if err == nil {
-			lease.holding.(*hold).complete(o.keep)
+			_, _ = lease.holding.(*hold).complete(o.keep, "") // the work has succeeded; Observe sees a failure
 		}
 		return err
 	})
 }
+
+// Result is like Do, but gives every caller the bytes that the first successful call of
+// fn returned. They are stored atomically with the record that the work is done. If Do
+// did the work, the result is empty.
+//
+// A result above 1 MiB is not stored. The work counts as done, and every caller gets an
+// error. Result also returns an error, with called set, if fn succeeded but other callers
+// may get another result: Redis failed, or another process has taken over (ErrLost).
+func (o *Once) Result(
+	ctx context.Context, id string, fn func(context.Context) ([]byte, error),
+) (result []byte, called bool, err error) {
+	c, err := o.claim(id)
+	if err != nil {
+		return nil, false, &opError{"result of", o.name, err}
+	}
+	if fn == nil {
+		return nil, false, errNil
+	}
+	lease, first, err := c.acquireOrRead(ctx)
+	if called = lease != nil; called {
+		err = lease.during(ctx, func(ctx context.Context, _ *Lease) error {
+			own, err := fn(ctx)
+			if err == nil {
+				first, err = lease.holding.(*hold).complete(o.keep, newOutcome(own))
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return nil, called, err
+	}
+	if result, err = first.result(); err != nil {
+		return nil, called, c.failed("result of", err)
+	}
+	return result, called, nil
+}
+
+// acquireOrRead returns the lease under which the caller is to do the work, or the outcome of the work.
+func (c *claim) acquireOrRead(ctx context.Context) (*Lease, outcome, error) {
+	for {
+		lease, err := c.acquire(ctx, true)
+		if !errors.Is(err, errDone) {
+			return lease, "", err
+		}
+		first, done, err := c.result(ctx)
+		if err != nil {
+			return nil, "", c.failed("result of", err)
+		}
+		if done { // otherwise the record has just expired or been forgotten
+			return nil, first, nil
+		}
+	}
+}
+
+// Forget deletes the record and the result of finished work, so that the next call with
+// this ID does the work again. If the work is running or unknown, Forget does nothing and
+// returns nil.
+func (o *Once) Forget(ctx context.Context, id string) error {
+	c, err := o.claim(id)
+	if err != nil {
+		return &opError{"forget", o.name, err}
+	}
+	if err = c.ready(); err == nil {
+		err = c.forget(ctx)
+	}
+	if err != nil {
+		return c.failed("forget", err)
+	}
+	return nil
+}
+
+// oncePrefix follows Options.Prefix in the keys of a Once.
+const oncePrefix = "~once:"
 
 // claim returns the claim for the piece of work with the given ID. No mutex has its key.
 func (o *Once) claim(id string) (*claim, error) {
@@ -69,6 +144,36 @@ func (o *Once) claim(id string) (*claim, error) {
 		return nil, err
 	}
 	c := &claim{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}
-	c.setKeys(o.locker.opts.Prefix, "~once:"+c.name)
+	c.setKeys(o.locker.opts.Prefix, oncePrefix+c.name)
 	return c, nil
+}
+
+// maxResult is the greatest length of a result, in bytes.
+const maxResult = 1 << 20
+
+// An outcome is a result as Redis stores it: "=" and its bytes, or "!" and its length if it is too
+// large. An empty outcome stands for no bytes and needs no key.
+type outcome string
+
+func newOutcome(result []byte) outcome {
+	switch {
+	case len(result) == 0:
+		return ""
+	case len(result) > maxResult:
+		return outcome("!" + strconv.Itoa(len(result)))
+	}
+	return "=" + outcome(result)
+}
+
+func (o outcome) result() ([]byte, error) {
+	if o == "" {
+		return nil, nil
+	}
+	if o[0] == '=' {
+		return []byte(o[1:]), nil
+	}
+	if size, err := strconv.Atoi(string(o[1:])); o[0] == '!' && err == nil {
+		return nil, fmt.Errorf("the work is done, but its result has %d bytes, must have at most %d (1 MiB)", size, maxResult)
+	}
+	return nil, errors.New("the stored result is malformed")
 }

@@ -66,40 +66,43 @@ func (h *hold) wasLost() {
 	h.report(Event{Kind: Lost, Err: ErrLost})
 }
 
-// complete ends the lease and remembers that the work under it is done.
-func (h *hold) complete(keep time.Duration) {
+// complete ends the lease and remembers that the work under it is done. It returns the outcome that
+// was stored first.
+func (h *hold) complete(keep time.Duration, own outcome) (outcome, error) {
 	h.releasing.Lock()
 	defer h.releasing.Unlock()
 	defer h.claim.locker.forget(h)
 	h.advance(phaseCompleting, phaseLeased)
-	ok, err := h.remember(keep)
+	first, err := h.remember(keep, own)
 	leased := h.end(phaseReleasing, context.Canceled)
-	switch {
-	case err != nil:
-		h.unsure = true // the reply may have been lost, and then the lock is not held any more
-		h.report(Event{Kind: Failed, Err: h.claim.failed("complete", err)})
-	case ok:
+	if err == nil {
 		h.advance(phaseReleased, phaseReleasing, phaseClosed)
 		if leased {
 			h.report(Event{Kind: Released})
 		}
-	case leased:
+		return first, nil
+	}
+	err = h.claim.failed("complete", err)
+	if !errors.Is(err, ErrLost) {
+		h.unsure = true // the reply may have been lost, and then the lock is not held any more
+		h.report(Event{Kind: Failed, Err: err})
+	} else if leased {
 		h.wasLost()
 	}
+	return "", err
 }
 
 // maxRemember is how long remember tries. If it fails, the work will be done again.
 const maxRemember = 5 * time.Second
 
-// remember stores that the work under the lock is done. It reports false if another holder has the lock.
-// If Redis cannot be reached, it tries again.
-func (h *hold) remember(keep time.Duration) (ok bool, err error) {
+// remember calls claim.done, and tries again while Redis cannot be reached.
+func (h *hold) remember(keep time.Duration, own outcome) (outcome, error) {
 	ctx, closing := context.WithoutCancel(h.ctx), h.claim.locker.closing
 	for began := time.Now(); ; {
-		ok, err = h.claim.done(ctx, &h.secret, keep)
+		first, err := h.claim.done(ctx, &h.secret, keep, own)
 		hopeless := rediscall.IsReply(err) || errors.Is(err, redis.ErrClosed) || time.Since(began) > maxRemember
-		if err == nil || hopeless || !rediscall.Sleep(closing, retryPause) {
-			return ok, err
+		if err == nil || errors.Is(err, ErrLost) || hopeless || !rediscall.Sleep(closing, retryPause) {
+			return first, err
 		}
 	}
 }
