@@ -84,7 +84,11 @@ const maxName = 64 << 10
 
 // checkName returns an error if no lock can have this name.
 func checkName(name string) error {
-	return cmp.Or(checkLength("the name", name, maxName), rediskey.CheckName(truncate(name, maxQuotedName)))
+	err := cmp.Or(checkLength("the name", name, maxName), rediskey.CheckName(truncate(name, maxQuotedName)))
+	if err != nil {
+		return markedError{err, ErrInvalidName}
+	}
+	return nil
 }
 
 // companion returns the companion key of the given kind of the lock prefix + name.

@@ -135,7 +135,7 @@ func tryMajority(ctx context.Context, mutexes []*Mutex) (*Lease, error) {
 	case ctx.Err() != nil:
 		err = endOf(ctx)
 	case len(failures) > spare:
-		err = joined(failures)
+		err = markedError{joined(failures), ErrNoQuorum}
 	}
 	return nil, &opError{"acquire", g.name(), err}
 }

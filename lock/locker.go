@@ -68,7 +68,7 @@ func newLocker(client redispatterns.Client, options *Options) (*Locker, error) {
 		return nil, err
 	}
 	if opts.Replicas > 0 && topology.ServerOf(client) == nil {
-		return nil, fmt.Errorf("Options.Replicas does not work with a %T", client)
+		return nil, markedError{fmt.Errorf("Options.Replicas does not work with a %T", client), ErrUnsupported}
 	}
 	l := &Locker{
 		opts:       opts,

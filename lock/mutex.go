@@ -3,6 +3,8 @@ package lock
 import (
 	"context"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // A Mutex is held by one caller at a time. It is safe for concurrent use.
@@ -28,13 +30,20 @@ func (m *Mutex) TryLock(ctx context.Context) (*Lease, error) { return m.claim.ac
 
 // Status returns the current state of the lock. Reading the label of another Locker takes
 // a second round trip.
-func (m *Mutex) Status(ctx context.Context) (Status, error) { return m.claim.status(ctx) }
+func (m *Mutex) Status(ctx context.Context) (Status, error) {
+	status, err := m.claim.status(ctx)
+	status.Held = status.Holders > 0
+	return status, err
+}
 
 // ForceUnlock takes the lock away from its holder. It is meant for operators.
 func (m *Mutex) ForceUnlock(ctx context.Context) error {
 	err := m.claim.ready()
 	if err == nil {
 		err = m.claim.unlock(ctx)
+	}
+	if rediscall.IsUnknown(err) {
+		err = markedError{err, ErrUnknown}
 	}
 	if err != nil {
 		return m.claim.failed("unlock", err)
@@ -52,4 +61,9 @@ type Status struct {
 	// Label is the holder's Options.Label. It is best effort: it is stored in the background,
 	// and can be empty in the first 200 ms of a lease. It is empty for readers and semaphores.
 	Label string `json:",omitempty"`
+
+	// Held reports whether the lock has a holder. Only Mutex.Status sets it.
+	//
+	// Deprecated: Use Holders.
+	Held bool `json:"-"`
 }

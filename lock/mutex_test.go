@@ -92,7 +92,7 @@ func TestStatus(t *testing.T) {
 		require.NoError(t, err)
 		isLeft(t, 10*time.Second, status.TTL)
 		status.TTL = 0
-		require.Equal(t, lock.Status{Holders: 1, Holder: lease.ID(), Waiters: 1, Label: hostAndPID(t)}, status)
+		require.Equal(t, lock.Status{Holders: 1, Holder: lease.ID(), Waiters: 1, Label: hostAndPID(t), Held: true}, status)
 		require.NoError(t, lease.Release(ctx))
 		require.NoError(t, (<-got).Release(ctx))
 	})

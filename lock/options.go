@@ -43,6 +43,21 @@ type Options struct {
 
 	// Observe, if not nil, is called for every event. It must not block.
 	Observe func(ctx context.Context, e Event)
+
+	// PollInterval is the longest pause between two polls of a waiter.
+	//
+	// Deprecated: Waiters are woken by messages, and poll at least once a second.
+	PollInterval time.Duration
+
+	// ReplicaTimeout is how long the replicas may take to confirm an acquisition.
+	//
+	// Deprecated: Use the default of 500 ms.
+	ReplicaTimeout time.Duration
+
+	// FenceRetention is how long the last fencing token of a mutex is stored.
+	//
+	// Deprecated: Use the default of 24 hours. Fencing tokens keep growing after that.
+	FenceRetention time.Duration
 }
 
 // withDefaults returns a copy of o with the defaults. It returns an error if a value is not valid.
@@ -69,6 +84,9 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	if opts.Replicas < 0 {
 		return opts, fmt.Errorf("Options.Replicas is %d, must not be negative", opts.Replicas)
+	}
+	if err := opts.setDeprecatedDefaults(); err != nil {
+		return opts, err
 	}
 	opts.Label = cmp.Or(opts.Label, defaultLabel())
 	return opts, checkLength("Options.Label", opts.Label, maxLabel)

@@ -215,7 +215,7 @@ func (q *queue) apply(reply pollReply, sent time.Time) {
 	for _, w := range q.standing() {
 		pause = min(pause, w.hold.claim.firstLease()/2)
 	}
-	q.pollAt(sent.Add(pause))
+	q.pollAt(sent.Add(min(pause, l.opts.PollInterval)))
 }
 
 // fail applies the failure of a poll. Waiters outlast failures for about a TTL, but an error that

@@ -30,7 +30,7 @@ func (h *hold) replicate() error {
 			return 0, err
 		}
 		extend := redis.NewIntCmd(ctx, extendScript.Args(c.extendKeys(), l.channels, &h.secret, c.millis)...)
-		wait := redis.NewIntCmd(ctx, "wait", want, replicaTimeout.Milliseconds())
+		wait := redis.NewIntCmd(ctx, "wait", want, l.opts.ReplicaTimeout.Milliseconds())
 		_, err = server.Pipelined(ctx, func(p redis.Pipeliner) error {
 			_ = p.Process(ctx, extend)
 			return p.Process(ctx, wait)
@@ -41,7 +41,8 @@ func (h *hold) replicate() error {
 		return wait.Val(), err
 	})
 	if err == nil && confirmed < int64(want) {
-		err = fmt.Errorf("%d of %d replicas have confirmed it within %v", confirmed, want, replicaTimeout)
+		err = fmt.Errorf("%d of %d replicas have confirmed it within %v", confirmed, want, l.opts.ReplicaTimeout)
+		return markedError{err, ErrNotReplicated}
 	}
 	if err == nil && !h.held() {
 		err = errors.New("it expired before the replicas had confirmed it")

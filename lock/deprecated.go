@@ -1,0 +1,114 @@
+package lock
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"time"
+
+	"github.com/redispatterns/redispatterns/internal/script"
+)
+
+var (
+	// ErrInvalidName matches the error for a name that no lock can have.
+	//
+	// Deprecated: Check names against the rules of Locker.Mutex.
+	ErrInvalidName = errors.New("lock: invalid name")
+
+	// ErrNotReplicated matches the error of an acquisition that too few replicas confirmed.
+	//
+	// Deprecated: Treat it like any other failure of Redis.
+	ErrNotReplicated = errors.New("lock: not replicated")
+
+	// ErrNoQuorum matches the error of Majority if too many servers failed.
+	//
+	// Deprecated: Treat it like any other failure of Redis.
+	ErrNoQuorum = errors.New("lock: no quorum")
+
+	// ErrUnknown matches the error of a ForceUnlock that got no reply.
+	//
+	// Deprecated: Call Mutex.Status after any error of ForceUnlock.
+	ErrUnknown = errors.New("lock: outcome unknown")
+
+	// ErrUnsupported matches the error of New if Options.Replicas does not work with the client.
+	//
+	// Deprecated: Treat it like any other error of New.
+	ErrUnsupported = errors.New("lock: not supported by this locker")
+)
+
+// A markedError also matches one of the deprecated errors, without a change to its text.
+type markedError struct {
+	error
+	mark error
+}
+
+func (e markedError) Is(target error) bool { return target == e.mark }
+func (e markedError) Unwrap() error        { return e.error }
+
+// setDeprecatedDefaults gives the deprecated options their defaults, and checks them.
+func (o *Options) setDeprecatedDefaults() error {
+	o.PollInterval = cmp.Or(o.PollInterval, pollPause)
+	o.ReplicaTimeout = cmp.Or(o.ReplicaTimeout, replicaTimeout)
+	o.FenceRetention = cmp.Or(o.FenceRetention, fenceMemory)
+	return cmp.Or(
+		checkTime("Options.PollInterval", o.PollInterval),
+		checkTime("Options.ReplicaTimeout", o.ReplicaTimeout),
+		checkTime("Options.FenceRetention", o.FenceRetention),
+	)
+}
+
+// Until returns when the lease expires if it is not renewed.
+//
+// Deprecated: Use Deadline.
+func (l *Lease) Until() time.Time { return l.Deadline() }
+
+var (
+	//go:embed remaining.lua
+	remainingLua    string
+	remainingScript = script.New(prelude, remainingLua)
+)
+
+// TTL asks Redis how long the lease lasts if it is not renewed. It returns ErrLost if the
+// lease is not held. For All and Majority it uses the local clock.
+//
+// Deprecated: Use Deadline, or Status.TTL.
+func (l *Lease) TTL(ctx context.Context) (time.Duration, error) {
+	if l.isZero() {
+		return 0, ErrLost
+	}
+	if h, ok := l.holding.(*hold); ok {
+		return h.remaining(ctx)
+	}
+	if !l.Held() {
+		return 0, &opError{"TTL of", l.Name(), ErrLost}
+	}
+	return time.Until(l.Deadline()), nil
+}
+
+func (h *hold) remaining(ctx context.Context) (time.Duration, error) {
+	const notHeld = -2
+	c := h.claim
+	if h.held() {
+		ms, err := remainingScript.Int(ctx, c.locker.client, c.extendKeys(), c.locker.channels, &h.secret)
+		if err != nil {
+			return 0, c.failed("TTL of", err)
+		}
+		if ms != notHeld {
+			return time.Duration(ms) * time.Millisecond, nil
+		}
+		h.lose("another holder has it, or it was deleted")
+	}
+	return 0, c.failed("TTL of", h.whyEnded())
+}
+
+// InUse returns how many permits are in use.
+//
+// Deprecated: Use Status.Holders.
+func (s *Semaphore) InUse(ctx context.Context) (int, error) {
+	status, err := s.Status(ctx)
+	if status.Holder != "" { // a mutex has the name
+		return 0, nil
+	}
+	return status.Holders, err
+}
