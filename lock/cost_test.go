@@ -23,12 +23,12 @@ type cost struct {
 	op     string
 	trips  int
 	allocs float64
-	setUp  func(t testing.TB, locks *lock.Locker, name string) func() error
+	setUp  func(t testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error
 }
 
 // acquireAndRelease returns a function that does so.
-func acquireAndRelease(acquire lock.AcquireFunc) func() error {
-	return func() error {
+func acquireAndRelease(acquire lock.AcquireFunc) func(ctx context.Context) error {
+	return func(ctx context.Context) error {
 		lease, err := acquire(ctx)
 		if err != nil {
 			return err
@@ -38,13 +38,13 @@ func acquireAndRelease(acquire lock.AcquireFunc) func() error {
 }
 
 var costs = []cost{
-	{"Lock and Release", 2, 41, func(_ testing.TB, locks *lock.Locker, name string) func() error {
-		return func() error { return acquireAndRelease(locks.Mutex(name).Lock)() }
+	{"Lock and Release", 2, 50, func(_ testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error {
+		return func(ctx context.Context) error { return acquireAndRelease(locks.Mutex(name).Lock)(ctx) }
 	}},
-	{"TryLock refused", 2, 33, func(t testing.TB, locks *lock.Locker, name string) func() error {
+	{"TryLock refused", 2, 42, func(t testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error {
 		m := locks.Mutex(name)
 		mustLock(t, m)
-		return func() error {
+		return func(ctx context.Context) error {
 			_, err := m.TryLock(ctx)
 			if errors.Is(err, lock.ErrNotAcquired) {
 				return nil
@@ -52,19 +52,19 @@ var costs = []cost{
 			return err
 		}
 	}},
-	{"Extend", 1, 15, func(t testing.TB, locks *lock.Locker, name string) func() error {
+	{"Extend", 1, 23, func(t testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error {
 		lease := mustLock(t, locks.Mutex(name))
-		return func() error { return lease.Extend(ctx, time.Hour) }
+		return func(ctx context.Context) error { return lease.Extend(ctx, time.Hour) }
 	}},
-	{"Status", 1, 25, func(t testing.TB, locks *lock.Locker, name string) func() error {
+	{"Status", 1, 33, func(t testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error {
 		m := locks.Mutex(name)
 		mustLock(t, m)
-		return func() error { _, err := m.Status(ctx); return err }
+		return func(ctx context.Context) error { _, err := m.Status(ctx); return err }
 	}},
-	{"RLock and Release", 2, 32, func(_ testing.TB, locks *lock.Locker, name string) func() error {
+	{"RLock and Release", 2, 41, func(_ testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error {
 		return acquireAndRelease(locks.RWMutex(name).RLock)
 	}},
-	{"Acquire and Release", 2, 32, func(_ testing.TB, locks *lock.Locker, name string) func() error {
+	{"Acquire and Release", 2, 41, func(_ testing.TB, locks *lock.Locker, name string) func(ctx context.Context) error {
 		return acquireAndRelease(locks.Semaphore(name, 2).Acquire)
 	}},
 }
@@ -74,7 +74,8 @@ func TestCosts(t *testing.T) {
 		t.Run(cost.op, func(t *testing.T) {
 			c := redistest.Real(t).Client(t, func(o *redis.Options) { o.ContextTimeoutEnabled = true })
 			locks := newLocker(t, c, &lock.Options{TTL: time.Hour}) // so that no renewal is counted
-			op := cost.setUp(t, locks, redistest.ID())
+			call := cost.setUp(t, locks, redistest.ID())
+			op := func() error { return redistest.Fresh(call) }
 			require.NoError(t, op(), "the scripts are loaded")
 			if !redistest.Race {
 				allocs := redistest.Allocs(t, op)
@@ -192,7 +193,8 @@ func BenchmarkOperations(b *testing.B) {
 	for _, cost := range costs {
 		b.Run(cost.op, func(b *testing.B) {
 			c := redistest.Real(b).Client(b, func(o *redis.Options) { o.ContextTimeoutEnabled = true })
-			op := cost.setUp(b, newLocker(b, c, nil), redistest.ID())
+			call := cost.setUp(b, newLocker(b, c, nil), redistest.ID())
+			op := func() error { return redistest.Fresh(call) }
 			b.ReportAllocs()
 			for b.Loop() {
 				if err := op(); err != nil {

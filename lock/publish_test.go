@@ -16,6 +16,7 @@ func TestWaitersPollFastIfPublishFails(t *testing.T) {
 	t.Parallel()
 	var seen events
 	virtual(t, &lock.Options{Observe: seen.observe}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		require.NoError(t, s.Client(t).Ping(ctx).Err()) // starts the server
 		s.Mini.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
 			if command == "PUBLISH" {
 				peer.WriteError("ERR not in this slot")
