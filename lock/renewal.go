@@ -2,8 +2,6 @@ package lock
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -117,8 +115,6 @@ type renewal struct {
 	err  error
 }
 
-var errNoReply = fmt.Errorf("no reply from Redis within %v", backgroundTime)
-
 // renew extends leases in one round trip.
 func (l *Locker) renew(due []*hold) {
 	ctx, sent := context.Background(), time.Now()
@@ -132,9 +128,6 @@ func (l *Locker) renew(due []*hold) {
 		_ = l.background.Pipelined(ctx, cmds...)
 		for i, cmd := range cmds {
 			n, err := cmd.(*redis.IntCmd).Result()
-			if errors.Is(err, context.DeadlineExceeded) { // of this call, and not of the caller's context
-				err = errNoReply
-			}
 			renewals[i].held, renewals[i].err = n == 1, err
 		}
 		return renewals, nil // never an error, so this is not repeated; the timer sends the next renewal

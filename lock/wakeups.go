@@ -79,6 +79,9 @@ func (l *Locker) hear(message string) {
 		return
 	}
 	h, q := l.holds[token], l.queues[key]
+	if h == nil && word == "held" && l.idle != nil { // late requests are still arriving
+		l.idle.Reset(idleTime)
+	}
 	waits := h != nil && h.waiter != nil && q != nil
 	if waits {
 		if word == "lost" {
