@@ -42,7 +42,7 @@ check "semaphore" correct -DPERMITS=2
 check "readers and a writer" correct -DREADERS=1
 
 check "bug: a release does not check who holds the lock" "assertion violated" -DBUG=RELEASE
-check "bug: a message counts for a later poll" "assertion violated" -DBUG=NUMBER
+check "bug: a waiter returns with its first lease" "assertion violated" -DBUG=UNCONFIRMED
 check "bug: a clean-up releases a token that is still in use" "assertion violated" -DBUG=CLEANUP
 check "bug: a late poll shortens the lease" "assertion violated" -DBUG=SHORTEN
 check "bug: an unwanted lock is not released" "acceptance cycle" -DBUG=DEAF -DLONG=1

@@ -10,7 +10,7 @@
  */
 
 #define RELEASE 1               /* release.lua does not check who holds the lock */
-#define NUMBER 2                /* a message counts even if it answers an older poll */
+#define UNCONFIRMED 2           /* a waiter returns with its first lease */
 #define CLEANUP 3               /* the message "held" releases a lock whose token is still in use */
 #define SHORTEN 4               /* a late poll shortens the lease */
 #define DEAF 5                  /* a process ignores the message "held" */
@@ -30,7 +30,7 @@
 #endif
 
 #define N 3                     /* calls */
-#define TTL 3                   /* ticks of the clock */
+#define TTL 5                   /* ticks of the clock */
 #define FIRST 2                 /* the first lease of a waiter, in ticks */
 
 /* ---- the state ---- */
@@ -38,14 +38,13 @@
 /* Redis. Each call has its own token. */
 byte left[N];                   /* how long the token still holds the lock */
 byte queue[N], queued;          /* the waiters in order of arrival */
-bool latest[N];                 /* the queue has the number of the waiter's latest poll */
 
 /* The calls. */
 mtype = { ended, waiting, holding };
 mtype at[N] = ended;
 byte valid[N];                  /* how long the caller still believes that it holds the lock */
-byte age[N];                    /* time since the latest poll was sent, at most FIRST */
-bool message[N];                /* a message is on its way that answers the latest poll */
+bool polled[N];                 /* it has polled since the last tick */
+bool told[N];                   /* a message or a reply says that it has the lock */
 
 bool calm;
 
@@ -56,7 +55,7 @@ bool calm;
 
 #define inQueue(c) (queued > 0 && queue[0] == c || queued > 1 && queue[1] == c || queued > 2 && queue[2] == c)
 #define isOrphan(c) (left[c] > 0 && queued > 0 && (at[c] == ended || BUG == CLEANUP) && BUG != DEAF)
-#define canPoll(c) (!calm || age[c] > 0 && !(BUG == LAZY && (inQueue(c) || left[c] > 0)))
+#define canPoll(c) (!calm || (!polled[c] && !(BUG == LAZY && (inQueue(c) || left[c] > 0))))
 
 /* ---- the scripts ---- */
 
@@ -71,7 +70,7 @@ inline dequeue(c) {
     :: i + 1 == queued -> queued--; queue[queued] = 0; break
     :: else -> break
     od;
-    i = 0; latest[c] = 0
+    i = 0
 }
 
 /* serve in prelude.lua. A call that polls gets no message, because the reply tells it. */
@@ -82,7 +81,7 @@ inline serve(polls) {
     :: queued > 0 && admits(queue[0]) ->
         head = queue[0]; left[head] = FIRST;
         if
-        :: head != polls && at[head] == waiting && latest[head] -> message[head] = 1
+        :: head != polls && at[head] == waiting && calm -> told[head] = 1
         :: true                                                 /* it is lost, or does not count */
         fi;
         dequeue(head)
@@ -100,15 +99,14 @@ inline acquire(c) {
 }
 
 /* poll.lua */
-inline poll(c, isLatest) {
+inline poll(c) {
     if
     :: left[c] > 0 -> left[c] = (left[c] > FIRST && BUG != SHORTEN -> left[c] : FIRST)
     :: else ->
         if
         :: !inQueue(c) -> queue[queued] = c; queued++
         :: else
-        fi;
-        latest[c] = isLatest || BUG == NUMBER
+        fi
     fi;
     serve(c)
 }
@@ -125,9 +123,9 @@ inline release(c) {
 
 /* ---- a call ---- */
 
-inline become(c, state, time) { at[c] = state; valid[c] = time; age[c] = 0; message[c] = 0; latest[c] = 0 }
+inline become(c, state, time) { at[c] = state; valid[c] = time; polled[c] = 0; told[c] = 0 }
 
-inline hold(c, time) { become(c, holding, time); assert(safe) }
+inline hold(c, time) { become(c, holding, time); assert(safe); assert(left[c] == TTL) }
 
 proctype Call(byte c) {
     byte i, head;
@@ -138,33 +136,19 @@ proctype Call(byte c) {
         acquire(c);
         if
         :: left[c] > 0 -> hold(c, TTL)
-        :: left[c] == 0 || !calm -> become(c, waiting, 0); age[c] = FIRST
+        :: left[c] == 0 || !calm -> become(c, waiting, 0)
         fi }
 
-    /* It sends a poll, which arrives at once if the network is calm. */
-    :: atomic { at[c] == waiting && canPoll(c) -> printf("%d sends a poll\n", c);
-        age[c] = 0;
-        if
-        :: BUG != NUMBER -> latest[c] = 0; message[c] = 0
-        :: else
-        fi;
-        if
-        :: calm -> poll(c, 1); if :: left[c] > 0 -> hold(c, FIRST) :: else fi
-        :: else
-        fi }
-    :: atomic { at[c] == waiting && age[c] < FIRST && !calm -> printf("the poll of %d arrives\n", c);
-        poll(c, 1);
-        if
-        :: left[c] > 0 -> hold(c, FIRST - age[c])
-        :: true                                                 /* the reply is lost */
-        fi }
+    /* It polls. Before the calm, the late requests below stand for polls whose reply is lost. */
+    :: atomic { at[c] == waiting && canPoll(c) -> printf("%d polls\n", c);
+        polled[c] = calm; poll(c); told[c] = (calm && left[c] > 0) }
 
-    /* It receives the message that it has the lock. */
-    :: atomic { at[c] == waiting && message[c] -> printf("%d receives a message\n", c);
-        message[c] = 0;
+    /* It hears that it has the lock, and extends its first lease. Before the calm, it can hear that at any time. */
+    :: atomic { at[c] == waiting && (told[c] || !calm) -> printf("%d confirms its lease\n", c);
         if
-        :: age[c] < FIRST -> hold(c, FIRST - age[c])
-        :: else
+        :: left[c] > 0 && BUG == UNCONFIRMED -> hold(c, left[c])
+        :: left[c] > 0 && BUG != UNCONFIRMED -> left[c] = TTL; hold(c, TTL)
+        :: else -> told[c] = 0
         fi }
 
     :: atomic { at[c] == holding && left[c] > 0 && !calm -> printf("%d renews the lease\n", c);
@@ -180,7 +164,8 @@ proctype Call(byte c) {
 
     /* A request arrives late, or once more. */
     :: atomic { !calm -> printf("a late SET of %d arrives\n", c); acquire(c) }
-    :: atomic { !calm -> printf("a late poll of %d arrives\n", c); poll(c, 0) }
+    :: atomic { !calm -> printf("a late poll of %d arrives\n", c); poll(c) }
+    :: atomic { !calm && left[c] > 0 -> printf("a late extension of %d arrives\n", c); left[c] = TTL }
     :: atomic { !calm && at[c] == ended -> printf("a late release of %d arrives\n", c); release(c) }
     od
 }
@@ -188,7 +173,7 @@ proctype Call(byte c) {
 /* ---- time ---- */
 
 /* In the calm, the clock waits for this. */
-#define isDue(c) (at[c] == waiting && (canPoll(c) || message[c]) || at[c] == holding && valid[c] == 1 || \
+#define isDue(c) (at[c] == waiting && (canPoll(c) || told[c]) || at[c] == holding && valid[c] == 1 || \
     LONG && isOrphan(c))
 
 proctype Clock() {
@@ -200,7 +185,7 @@ proctype Clock() {
         do
         :: i < N ->
             if :: left[i] > 0 && !(LONG && calm) -> left[i]-- :: else fi;
-            if :: at[i] == waiting && age[i] < FIRST -> age[i]++ :: else fi;
+            polled[i] = 0;
             if
             :: valid[i] > 1 -> valid[i]--
             :: valid[i] == 1 -> valid[i] = 0; at[i] = ended
