@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -54,6 +55,9 @@ func TestOneOwnerAtATime(t *testing.T) {
 func TestBadInput(t *testing.T) {
 	t.Setenv("REDIS_ADDR", "")
 	url := apptest.Start(t, run, "lock")["lock"]
+	for _, name := range []string{"", "~x", strings.Repeat("x", 64<<10+1)} {
+		require.Equal(t, http.StatusBadRequest, apptest.Call(t, "GET", url+"/lock/status/"+name, "").Status)
+	}
 	for path, bodies := range map[string][]string{
 		"/lock/acquire": {``, `{`, `{"resource":""}`, `{}`, `{"resource":"~x"}`, `{"resource":"x","extra":1}`},
 		"/lock/release": {`{"resource":"","owner":"x"}`, `{"resource":"x","owner":""}`},

@@ -10,15 +10,17 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(ctx, "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer rdb.Close()
 	locks, err := lock.New(rdb, nil)
 	if err != nil {

@@ -8,8 +8,7 @@ import (
 	"log"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
@@ -22,7 +21,10 @@ type bank struct {
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer rdb.Close()
 	locks, err := lock.New(rdb, nil)
 	if err != nil {

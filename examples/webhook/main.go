@@ -10,8 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
@@ -26,7 +25,10 @@ type receiver struct {
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	locks, err := lock.New(rdb, nil)
 	if err != nil {
 		log.Fatal(err)
@@ -39,7 +41,7 @@ func main() {
 func (re receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Check the signature here.
 	var e event
-	if err := json.NewDecoder(r.Body).Decode(&e); err != nil || e.ID == "" {
+	if err := json.NewDecoder(r.Body).Decode(&e); err != nil || e.ID == "" || len(e.ID) > 64<<10 {
 		http.Error(w, "bad request", http.StatusBadRequest)
 		return
 	}

@@ -40,11 +40,11 @@ func locks(c *calls, client redispatterns.Client) {
 			return false
 		})
 	}
-	knows[lock.Mutex](c)
-	knows[lock.RWMutex](c)
-	knows[lock.Semaphore](c)
+	knows[lock.Mutex](c, "WithTTL")
+	knows[lock.RWMutex](c, "WithTTL")
+	knows[lock.Semaphore](c, "WithTTL")
 	knows[lock.Once](c)
-	knows[lock.Lease](c, "Context", "Held", "Name", "ID", "Token", "Deadline", "LogValue", "String", "GoString")
+	knows[lock.Lease](c, "Context", "Held", "Name", "ID", "Token", "Deadline", "Until", "LogValue", "String", "GoString")
 }
 
 // queued waits until n callers are in the queue of a lock.
@@ -73,6 +73,9 @@ func useMutex(c *calls, m *lock.Mutex, name string) {
 	c.did("Lease.Fence", err)
 	_, err = m.Status(c.ctx)
 	c.did("Mutex.Status", err)
+	//lint:ignore SA1019 deprecated methods need permissions too
+	_, err = lease.TTL(c.ctx)
+	c.did("Lease.TTL", err)
 	adopted, err := m.Adopt(c.ctx, lease.Token())
 	c.did("Mutex.Adopt", err)
 	c.did("Lease.Release", adopted.Release(c.ctx))
@@ -82,6 +85,7 @@ func useMutex(c *calls, m *lock.Mutex, name string) {
 	c.queued(name, 1)
 	c.did("Lease.Release", lease.Release(c.ctx))
 	c.did("Mutex.Lock", <-waiting)
+	c.did("Mutex.Release", m.Release(c.ctx, hold(c, m).Token()))
 	hold(c, m)
 	given, giveUp := context.WithCancel(c.ctx)
 	waiting = wait(given, m.Lock)
@@ -116,6 +120,9 @@ func useShared(c *calls, rw *lock.RWMutex, s *lock.Semaphore, name string) {
 	c.queued(name+"s", 1)
 	_, err = s.Status(c.ctx)
 	c.did("Semaphore.Status", err)
+	//lint:ignore SA1019 deprecated methods need permissions too
+	_, err = s.InUse(c.ctx)
+	c.did("Semaphore.InUse", err)
 	c.did("Lease.Release", permit.Release(c.ctx))
 	c.did("Semaphore.Acquire", <-next)
 }
@@ -123,6 +130,11 @@ func useShared(c *calls, rw *lock.RWMutex, s *lock.Semaphore, name string) {
 func useOnce(c *calls, o *lock.Once, id string) {
 	_, err := o.Do(c.ctx, id, func(context.Context) error { return nil })
 	c.did("Once.Do", err)
+	c.did("Once.Forget", o.Forget(c.ctx, id))
+	for range 2 { // stores, then reads
+		_, _, err = o.Result(c.ctx, id, func(context.Context) ([]byte, error) { return []byte("result"), nil })
+		c.did("Once.Result", err)
+	}
 }
 
 // Without PUBLISH or SUBSCRIBE, waiters acquire the lock by polling.
