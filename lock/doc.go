@@ -1,5 +1,5 @@
-// Package lock provides distributed locks on Redis: a mutex, a read-write mutex and a
-// semaphore.
+// Package lock provides distributed locks on Redis with automatic lease renewal: a mutex,
+// a read-write mutex and a semaphore.
 //
 //	locks, err := lock.New(client, nil)
 //	...
@@ -7,18 +7,21 @@
 //		return ship(ctx, order)
 //	})
 //
-// A lock is a Redis key that expires. It is renewed in the background while its holder
-// is running. If the holder crashes, the lock is free again within [Options.TTL].
-// Waiters acquire it roughly in the order in which they arrived.
+// A lock is a Redis key with a TTL, and a [Lease] is one acquisition of it. Every lease
+// starts with its full TTL and is renewed in the background. If the holder crashes, the
+// lock is free again within [Options.TTL], or the TTL given to [Mutex.WithTTL]. Waiters
+// acquire the lock roughly in the order in which they arrived.
 //
-// For work that must be done once, such as a nightly report, use a [Once].
+// [Locker.Lead] provides leader election. A [Once] deduplicates cron jobs, webhooks and
+// requests with an idempotency key. [All] acquires several mutexes without deadlock, and
+// [Majority] implements Redlock.
 //
 // # Two holders at a time
 //
 // This can happen if a process is paused for longer than the TTL, or if Redis fails
 // over. The context of the first holder is canceled, but a write may already be under
-// way. If that would do harm, send [Lease.Fence] with each write and let the database
-// reject lower numbers.
+// way. If that would do harm, send a fencing token ([Lease.Fence]) with each write and
+// have the database reject lower numbers.
 //
 // The guide shows a program for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/locks.md

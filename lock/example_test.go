@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
@@ -26,7 +27,11 @@ func open(opts *lock.Options) (locks *lock.Locker, stop func()) {
 }
 
 func ExampleNew() {
-	rdb := redis.NewClient(&redis.Options{Addr: addr})
+	rdb, err := redispatterns.Connect(context.Background(), addr)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
 	defer rdb.Close()
 
 	locks, err := lock.New(rdb, &lock.Options{TTL: 5 * time.Second})

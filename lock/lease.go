@@ -47,7 +47,7 @@ func (l *Lease) Context(parent context.Context) context.Context {
 // errNoFence is returned by Fence for leases that are not those of a mutex.
 var errNoFence = errors.New("lock: only the lease of a mutex has a fence")
 
-// Fence returns a number that is greater than that of every earlier lease of the mutex.
+// Fence returns a fencing token: a number above that of every earlier lease of the mutex.
 // Send it with each write, and let the database reject numbers lower than the highest
 // it has seen.
 //

@@ -9,8 +9,8 @@ const idleTime = 7 * time.Second
 // tickTime returns how long a lease with the given TTL can do without a timer.
 func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
 
-// tick starts the timers of leases that have none, because most leases end before they need one. It
-// also refreshes the label, and calls itself again while there are live holds.
+// tick starts the timers of leases that have none, because most leases end before they need one.
+// It also refreshes the label, and calls itself again while there are live holds.
 func (l *Locker) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
