@@ -149,14 +149,17 @@ func findSeed(ctx context.Context, options *redis.ClusterOptions) (addr string, 
 	return "", err
 }
 
-// connectCluster returns a client that has read the slot map. The node at seed is known to be alive.
+// connectCluster checks that the node at seed sends the slot map. The client that it returns is
+// unused, because instrumentation such as redisotel sees only nodes that are discovered after it.
 func connectCluster(ctx context.Context, options *redis.ClusterOptions, seed string) (redis.UniversalClient, error) {
-	client := redis.NewClusterClient(options)
-	if err := topology.LoadSlotMap(ctx, client, seed); err != nil {
-		_ = client.Close()
+	onlySeed := *options
+	onlySeed.Addrs = []string{seed}
+	probe := redis.NewClusterClient(&onlySeed)
+	defer probe.Close()
+	if err := probe.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil }); err != nil {
 		return nil, fmt.Errorf("read the slot map of the Cluster: %w", err)
 	}
-	return client, nil
+	return topology.NewClusterClient(*options, seed), nil
 }
 
 // greet identifies the server of client. It closes client if the server is unreachable or unsuitable.

@@ -173,9 +173,12 @@ func TestConnectToCluster(t *testing.T) {
 	for _, url := range []string{addr, addr + "/0?max_conn_age=9s", addr + "?max_redirects=5", silent.Addr() + "?addr=" + addr} {
 		rdb := mustConnect(t, url).(*redis.ClusterClient)
 		require.Equal(t, -1, rdb.Options().PipelinePoolSize)
+		var traced redistest.Counter
+		rdb.OnNewNode(func(node *redis.Client) { node.AddHook(&traced) }) // as redisotel does
 		for range 20 {
 			require.NoError(t, rdb.Exists(t.Context(), redistest.ID()).Err())
 		}
+		require.GreaterOrEqual(t, traced.Trips(), 20)
 	}
 	connectFails(t, addr+"/1", "remove the database number")
 	connectFails(t, addr+"/1?addr="+addr, "remove the database number")
