@@ -73,7 +73,8 @@ type schedule struct {
 
 // wait pauses after an attempt that failed with err, and reports whether to make another.
 func (s *schedule) wait(ctx context.Context, err error) bool {
-	if isDisconnect(err) && !IsUnsent(err) && s.poolMayBeDead(ctx) {
+	discarded := (isDisconnect(err) && !IsUnsent(err)) || redis.IsReadOnlyError(err) // go-redis has closed the connection
+	if discarded && s.poolMayBeDead(ctx) {
 		return ctx.Err() == nil
 	}
 	s.failures++
@@ -88,8 +89,9 @@ func (s *schedule) wait(ctx context.Context, err error) bool {
 	return s.failures < maxAttempts && Sleep(ctx, pause)
 }
 
-// poolMayBeDead counts a disconnect, and reports whether more dead connections may follow. A server
-// closes its idle connections together, and under TLS go-redis finds that out only by using each.
+// poolMayBeDead counts a disconnect, and reports whether more dead connections may follow. Idle
+// connections die together: the server closes them, which under TLS shows only when each is used, or
+// they all lead to a primary that has been demoted.
 // Those attempts say nothing about the server's health, so they need no pause and do not count.
 func (s *schedule) poolMayBeDead(ctx context.Context) bool {
 	if s.disconnects == 0 {
