@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -22,6 +23,8 @@ func TestAllocations(t *testing.T) {
 	c := redistest.Real(t).Client(t, func(o *redis.Options) { o.ContextTimeoutEnabled = true })
 	store := newStore[user](t, c, nil)
 	sess := start(t, store, tanaka)
+	byUser := newStore[user](t, c, &indexed)
+	member := start(t, byUser, tanaka)
 	m, err := session.NewManager(store, nil)
 	require.NoError(t, err)
 	handler := m.Middleware(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -31,18 +34,21 @@ func TestAllocations(t *testing.T) {
 	}))
 	cookie := http.Header{"Cookie": {"theme=dark; __Host-session=" + sess.Token()}}
 	for name, tt := range map[string]struct {
-		op     func() error
+		op     func(ctx context.Context) error
 		allocs float64
 	}{
-		"read":            {func() error { _, err := store.Load(ctx, sess.Token()); return err }, 56},
-		"change and save": {func() error { return changeAndSave(store, sess.Token()) }, 76},
-		"update":          {func() error { return sess.Update(ctx, increment) }, 96},
-		"request":         {func() error { serveQuietly(handler, cookie); return nil }, 71},
-		"start and end":   {func() error { return startAndEnd(store) }, 96},
+		"read":            {func(ctx context.Context) error { _, err := store.Load(ctx, sess.Token()); return err }, 52},
+		"indexed read":    {func(ctx context.Context) error { return second(byUser.Load(ctx, member.Token())) }, 56},
+		"change and save": {func(ctx context.Context) error { return changeAndSave(ctx, store, sess.Token()) }, 79},
+		"update":          {func(ctx context.Context) error { return sess.Update(ctx, increment) }, 83},
+		"request":         {func(ctx context.Context) error { serveQuietly(ctx, handler, cookie); return nil }, 63},
+		"start and end":   {func(ctx context.Context) error { return startAndEnd(ctx, store) }, 88},
 	} {
-		allocs := redistest.Allocs(t, tt.op)
+		allocs := redistest.Allocs(t, func() error { return redistest.Fresh(tt.op) })
 		t.Logf("%s: %v allocations", name, allocs)
-		require.LessOrEqual(t, allocs, tt.allocs, name)
+		if allocs > tt.allocs {
+			t.Errorf("%s: more than %v allocations", name, tt.allocs)
+		}
 	}
 }
 
@@ -70,6 +76,8 @@ func TestRoundTrips(t *testing.T) {
 			"start":             {func() error { return second(store.Start(ctx, tanaka)) }, 1},
 			"load":              {func() error { return second(store.Load(ctx, sess.Token())) }, 1},
 			"load, renewal due": {due(store, sess), 2},
+			"peek":              {func() error { return second(byUser.Peek(ctx, mine.Token())) }, 1},
+			"reload":            {func() error { return mine.Reload(ctx) }, 1},
 			"by ID":             {func() error { return second(store.ByID(ctx, sess.ID)) }, 1},
 			"save":              {func() error { sess.Data.UserID++; return sess.Save(ctx) }, 1},
 			"save, no change":   {func() error { return sess.Save(ctx) }, 0},
@@ -102,7 +110,7 @@ func TestRoundTrips(t *testing.T) {
 	})
 }
 
-func changeAndSave(store *session.Store[user], token string) error {
+func changeAndSave(ctx context.Context, store *session.Store[user], token string) error {
 	sess, err := store.Load(ctx, token)
 	if err != nil {
 		return err
@@ -115,7 +123,7 @@ func changeAndSave(store *session.Store[user], token string) error {
 	return sess.Save(ctx)
 }
 
-func startAndEnd(store *session.Store[user]) error {
+func startAndEnd(ctx context.Context, store *session.Store[user]) error {
 	sess, err := store.Start(ctx, tanaka)
 	if err != nil {
 		return err
@@ -146,7 +154,7 @@ func TestBytesPerSession(t *testing.T) {
 }
 
 func BenchmarkLoad(b *testing.B) {
-	benchmark(b, nil, func(store *session.Store[user], token string) error {
+	benchmark(b, nil, func(ctx context.Context, store *session.Store[user], token string) error {
 		_, err := store.Load(ctx, token)
 		return err
 	})
@@ -155,15 +163,15 @@ func BenchmarkLoad(b *testing.B) {
 func BenchmarkChangeAndSave(b *testing.B) { benchmark(b, nil, changeAndSave) }
 
 func BenchmarkStartAndEnd(b *testing.B) {
-	benchmark(b, nil, func(store *session.Store[user], _ string) error { return startAndEnd(store) })
+	benchmark(b, nil, func(ctx context.Context, store *session.Store[user], _ string) error { return startAndEnd(ctx, store) })
 }
 
-func benchmark(b *testing.B, opts *session.Options, op func(*session.Store[user], string) error) {
+func benchmark(b *testing.B, opts *session.Options, op func(context.Context, *session.Store[user], string) error) {
 	store := newStore[user](b, redistest.Real(b).Client(b, func(o *redis.Options) { o.ContextTimeoutEnabled = true }), opts)
 	token := start(b, store, tanaka).Token()
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := op(store, token); err != nil {
+		if err := redistest.Fresh(func(ctx context.Context) error { return op(ctx, store, token) }); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -175,12 +183,14 @@ func BenchmarkByHand(b *testing.B) {
 	require.NoError(b, c.HSet(ctx, "session:1", "user_id", "42", "username", "tanaka", "role", "admin").Err())
 	b.ReportAllocs()
 	for b.Loop() {
+		ctx, cancel := context.WithCancel(ctx)
 		var all *redis.MapStringStringCmd
 		_, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
 			all = p.HGetAll(ctx, "session:1")
 			p.Expire(ctx, "session:1", 30*time.Minute)
 			return nil
 		})
+		cancel()
 		if err != nil || len(all.Val()) == 0 {
 			b.Fatal(err)
 		}
@@ -188,7 +198,7 @@ func BenchmarkByHand(b *testing.B) {
 }
 
 func BenchmarkUpdate(b *testing.B) {
-	benchmark(b, nil, func(store *session.Store[user], token string) error {
+	benchmark(b, nil, func(ctx context.Context, store *session.Store[user], token string) error {
 		sess, err := store.Load(ctx, token)
 		if err != nil {
 			return err
@@ -202,15 +212,15 @@ func BenchmarkRotate(b *testing.B) {
 	sess := start(b, store, tanaka)
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := sess.Rotate(ctx); err != nil {
+		if err := redistest.Fresh(sess.Rotate); err != nil {
 			b.Fatal(err)
 		}
 	}
 }
 
 // serveQuietly serves a request with few allocations of its own.
-func serveQuietly(h http.Handler, header http.Header) {
-	h.ServeHTTP(httptest.NewRecorder(), &http.Request{Method: http.MethodGet, Header: header})
+func serveQuietly(ctx context.Context, h http.Handler, header http.Header) {
+	h.ServeHTTP(httptest.NewRecorder(), (&http.Request{Method: http.MethodGet, Header: header}).WithContext(ctx))
 }
 
 // The cost of the index by the number of a user's sessions.
@@ -224,15 +234,15 @@ func BenchmarkSessionsPerUser(b *testing.B) {
 			}
 		}
 		fill()
-		for name, op := range map[string]func() error{
-			"List":        func() error { return second(store.List(ctx, "42")) },
-			"StartAndEnd": func() error { return startAndEnd(store) },
-			"EndAll":      func() error { return store.EndAll(ctx, "42") },
+		for name, op := range map[string]func(ctx context.Context) error{
+			"List":        func(ctx context.Context) error { return second(store.List(ctx, "42")) },
+			"StartAndEnd": func(ctx context.Context) error { return startAndEnd(ctx, store) },
+			"EndAll":      func(ctx context.Context) error { return store.EndAll(ctx, "42") },
 		} {
 			b.Run(fmt.Sprintf("%s/%d", name, sessions), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					if err := op(); err != nil {
+					if err := redistest.Fresh(op); err != nil {
 						b.Fatal(err)
 					}
 					if name == "EndAll" {

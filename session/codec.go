@@ -1,7 +1,9 @@
 package session
 
 import (
+	"cmp"
 	"encoding"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -18,9 +20,20 @@ const maxFields = 512
 type field struct {
 	name      string
 	index     []int // for reflect.Value.FieldByIndex
+	typ       reflect.Type
+	shape     string // a short checksum of its Go name and type, which shows that the struct has changed
 	omitEmpty bool
-	marshals  bool // by MarshalText and UnmarshalText
+	format    format
 }
+
+// A format is the way in which a value becomes text.
+type format int
+
+const (
+	asScalar format = iota
+	asText          // by MarshalText and UnmarshalText
+	asJSON
+)
 
 var (
 	marshaler   = reflect.TypeFor[encoding.TextMarshaler]()
@@ -59,16 +72,18 @@ func appendFields(fields []field, t reflect.Type, parent []int) ([]field, error)
 		if tag == "-" {
 			continue
 		}
-		if !tagged && sf.Anonymous && sf.Type.Kind() == reflect.Struct && !reflect.PointerTo(sf.Type).Implements(unmarshaler) {
-			var err error
-			if fields, err = appendFields(fields, sf.Type, index); err != nil {
+		if !tagged && sf.Anonymous && sf.Type.Kind() == reflect.Struct {
+			all, err := appendFields(fields, sf.Type, index)
+			if err == nil {
+				fields = all
+				continue
+			}
+			if !reflect.PointerTo(sf.Type).Implements(unmarshaler) { // otherwise it is one value that lacks a tag
 				return nil, err
 			}
-			continue
 		}
-		f := field{name: tag, index: index}
-		f.name, f.omitEmpty = strings.CutSuffix(tag, ",omitempty")
-		if err := f.check(sf); err != nil {
+		f := field{index: index, typ: sf.Type, shape: strconv.FormatUint(checksum(sf.Name+" "+sf.Type.String())%(1<<30), 36)}
+		if err := cmp.Or(f.parseTag(sf, tag), f.checkType()); err != nil {
 			return nil, fmt.Errorf("field %v.%s: %w", t, sf.Name, err)
 		}
 		fields = append(fields, f)
@@ -76,8 +91,10 @@ func appendFields(fields []field, t reflect.Type, parent []int) ([]field, error)
 	return fields, nil
 }
 
-// check sets f.marshals, or returns the reason why sf cannot be stored.
-func (f *field) check(sf reflect.StructField) error {
+// parseTag sets the name and the options of f.
+func (f *field) parseTag(sf reflect.StructField, tag string) error {
+	name, options, _ := strings.Cut(tag, ",")
+	f.name = name
 	switch {
 	case f.name == "":
 		return errors.New("it has no name in a `redis` tag; leave it out with `redis:\"-\"`")
@@ -85,23 +102,48 @@ func (f *field) check(sf reflect.StructField) error {
 		return errors.New("it is not exported; leave it out with `redis:\"-\"`")
 	case f.name[0] == '_':
 		return errors.New("names that begin with _ are reserved")
-	case strings.Contains(f.name, ","):
-		return fmt.Errorf("the only option of a tag is omitempty, not %q", f.name)
 	}
-	t := sf.Type
+	for option := range strings.SplitSeq(options, ",") {
+		switch option {
+		case "":
+		case "omitempty":
+			f.omitEmpty = true
+		case "json":
+			f.format = asJSON
+		default:
+			return fmt.Errorf("the options of a tag are omitempty and json, not %q", option)
+		}
+	}
+	return nil
+}
+
+// checkType settles the format of f, or returns the reason why its type cannot be stored.
+func (f *field) checkType() error {
+	t := f.typ
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	pointer := reflect.PointerTo(t)
-	f.marshals = pointer.Implements(marshaler)
+	marshals := pointer.Implements(marshaler)
 	switch {
+	case f.format == asJSON:
+		if _, err := marshalJSON(reflect.New(t).Elem()); errors.As(err, new(*json.UnsupportedTypeError)) {
+			return err
+		}
+		return nil
 	case t.Kind() == reflect.Interface:
 		return errors.New("an interface cannot be stored")
-	case f.marshals != pointer.Implements(unmarshaler):
+	case marshals != pointer.Implements(unmarshaler):
 		return fmt.Errorf("%v has only one of MarshalText and UnmarshalText", t)
-	case f.marshals:
-		if _, err := marshal(reflect.New(t).Elem()); errors.Is(err, errPanic) {
+	case marshals:
+		f.format = asText
+		zero, err := marshal(reflect.New(t).Elem())
+		if errors.Is(err, errPanic) {
 			return fmt.Errorf("MarshalText of the zero %v panics", t)
+		}
+		// Nullable types such as uuid.NullUUID cannot read their own NULL. An absent field stands for it.
+		if t.Kind() == reflect.Struct && (err != nil || unmarshal(reflect.New(t).Elem(), zero) != nil) {
+			f.omitEmpty = true
 		}
 		return nil
 	}
@@ -114,14 +156,20 @@ func (f *field) check(sf reflect.StructField) error {
 		if t.Elem().Kind() == reflect.Uint8 {
 			return nil
 		}
+	case reflect.Map, reflect.Struct, reflect.Array:
+		return fmt.Errorf("%v cannot be stored in a hash field; tag it `redis:\"%s,json\"`", t, f.name)
 	}
-	return fmt.Errorf("%v cannot be stored; give it MarshalText and UnmarshalText", t)
+	return fmt.Errorf("%v cannot be stored in a hash field; give it MarshalText and UnmarshalText", t)
 }
 
 // encode returns the text of the field of data. It reports false if the hash does not have the
 // field: because of a nil pointer or omitempty.
 func (f *field) encode(data reflect.Value) (text string, ok bool, err error) {
-	v := data.FieldByIndex(f.index)
+	return f.textOf(data.FieldByIndex(f.index))
+}
+
+// textOf is like encode, but takes the value of the field.
+func (f *field) textOf(v reflect.Value) (text string, ok bool, err error) {
 	if f.omitEmpty && v.IsZero() {
 		return "", false, nil
 	}
@@ -132,7 +180,11 @@ func (f *field) encode(data reflect.Value) (text string, ok bool, err error) {
 		v = v.Elem()
 	}
 	switch {
-	case f.marshals:
+	case f.format == asJSON:
+		if text, err = marshalJSON(v); err != nil {
+			return "", false, fmt.Errorf("field %q: %w; store only values that JSON can express, without cycles", f.name, err)
+		}
+	case f.format == asText:
 		if text, err = marshal(v); err != nil {
 			return "", false, fmt.Errorf("field %q: %w", f.name, err)
 		}
@@ -183,7 +235,9 @@ func (f *field) decode(v reflect.Value, text string) error {
 
 func (f *field) parse(v reflect.Value, text string) (err error) {
 	switch {
-	case f.marshals:
+	case f.format == asJSON:
+		return unmarshalJSON(v, text)
+	case f.format == asText:
 		return unmarshal(v, text)
 	case v.CanInt():
 		var n int64
@@ -212,25 +266,21 @@ func (f *field) parse(v reflect.Value, text string) (err error) {
 // sameValue reports whether text, or the zero value if ok is false, means the same value of the field
 // as the stored text. Other programs write a boolean as "true", for example, and a MarshalText may
 // write a map in any order.
-func (f *field) sameValue(data reflect.Type, text string, ok bool, stored string) bool {
-	t := data.FieldByIndex(f.index).Type
-	if t.Kind() == reflect.String && !f.marshals && ok {
+func (f *field) sameValue(text string, ok bool, stored string) bool {
+	if f.typ.Kind() == reflect.String && f.format == asScalar && ok {
 		return text == stored
 	}
-	x, y := reflect.New(t).Elem(), reflect.New(t).Elem()
-	if ok && f.decode(x, text) != nil || f.decode(y, stored) != nil {
+	x, y := reflect.New(f.typ).Elem(), reflect.New(f.typ).Elem()
+	if (ok && f.decode(x, text) != nil) || f.decode(y, stored) != nil {
 		return false
 	}
 	return reflect.DeepEqual(x.Interface(), y.Interface())
 }
 
-// checkText returns an error if UnmarshalText could not read text. The session would count as not
-// found.
-func (f *field) checkText(data reflect.Type, text string) error {
-	if f.marshals && f.decode(reflect.New(data.FieldByIndex(f.index).Type).Elem(), text) != nil {
-		return fmt.Errorf("field %q: UnmarshalText does not accept the text of MarshalText", f.name)
-	}
-	return nil
+// valueOf returns the value of the field that text stands for.
+func (f *field) valueOf(text string) (reflect.Value, error) {
+	v := reflect.New(f.typ).Elem()
+	return v, f.decode(v, text)
 }
 
 var errPanic = errors.New("a text method of it panics")
@@ -258,4 +308,18 @@ func marshal(v reflect.Value) (_ string, err error) {
 func unmarshal(v reflect.Value, text string) (err error) {
 	defer recoverPanic(&err)
 	return v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text))
+}
+
+func marshalJSON(v reflect.Value) (_ string, err error) {
+	defer recoverPanic(&err)
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // which would alter a json.RawMessage
+	err = encoder.Encode(v.Addr().Interface())
+	return strings.TrimSuffix(text.String(), "\n"), err
+}
+
+func unmarshalJSON(v reflect.Value, text string) (err error) {
+	defer recoverPanic(&err)
+	return json.Unmarshal([]byte(text), v.Addr().Interface())
 }

@@ -241,19 +241,20 @@ func TestTypeThatCannotBeStored(t *testing.T) {
 	t.Parallel()
 	text := reflect.TypeFor[string]()
 	for want, typ := range map[string]reflect.Type{
-		"int is not a struct":                                                  reflect.TypeFor[int](),
-		"*session.Contact is not a struct":                                     reflect.TypeFor[*Contact](),
-		"[]string cannot be stored; give it MarshalText and UnmarshalText":     oneField(reflect.TypeFor[[]string](), "a"),
-		"map[string]string cannot be stored":                                   oneField(reflect.TypeFor[map[string]string](), "a"),
-		"session.Contact cannot be stored":                                     oneField(reflect.TypeFor[Contact](), "a"),
-		"*int cannot be stored":                                                oneField(reflect.TypeFor[**int](), "a"),
-		"uintptr cannot be stored":                                             oneField(reflect.TypeFor[uintptr](), "a"),
-		"an interface cannot be stored":                                        oneField(reflect.TypeFor[encoding.TextMarshaler](), "a"),
-		"session.onlyMarshal has only one of MarshalText and UnmarshalText":    oneField(reflect.TypeFor[onlyMarshal](), "a"),
-		"MarshalText of the zero session.borrowed panics":                      oneField(reflect.TypeFor[*borrowed](), "a"),
-		".A: it has no name in a `redis` tag; leave it out with `redis:\"-\"`": oneField(text, ",omitempty"),
-		".A: names that begin with _ are reserved":                             oneField(text, "_v"),
-		`.A: the only option of a tag is omitempty, not "a,string"`:            oneField(text, "a,string"),
+		"int is not a struct":              reflect.TypeFor[int](),
+		"*session.Contact is not a struct": reflect.TypeFor[*Contact](),
+		"[]string cannot be stored in a hash field; give it MarshalText and UnmarshalText": oneField(reflect.TypeFor[[]string](), "a"),
+		"map[string]string cannot be stored":                                               oneField(reflect.TypeFor[map[string]string](), "a"),
+		"session.Contact cannot be stored":                                                 oneField(reflect.TypeFor[Contact](), "a"),
+		"*int cannot be stored":                                                            oneField(reflect.TypeFor[**int](), "a"),
+		"unsupported type: chan int":                                                       oneField(reflect.TypeFor[chan int](), "a,json"),
+		"uintptr cannot be stored":                                                         oneField(reflect.TypeFor[uintptr](), "a"),
+		"an interface cannot be stored":                                                    oneField(reflect.TypeFor[encoding.TextMarshaler](), "a"),
+		"session.onlyMarshal has only one of MarshalText and UnmarshalText":                oneField(reflect.TypeFor[onlyMarshal](), "a"),
+		"MarshalText of the zero session.borrowed panics":                                  oneField(reflect.TypeFor[*borrowed](), "a"),
+		".A: it has no name in a `redis` tag; leave it out with `redis:\"-\"`":             oneField(text, ",omitempty"),
+		".A: names that begin with _ are reserved":                                         oneField(text, "_v"),
+		`.A: the options of a tag are omitempty and json, not "string"`:                    oneField(text, "a,string"),
 		".k: it is not exported; leave it out with `redis:\"-\"`": reflect.TypeFor[struct {
 			k int `redis:"k"`
 		}](),

@@ -40,6 +40,11 @@ type ManagerOptions struct {
 	// OnForbidden responds if the function of RequireFunc returns false. The default is
 	// status 403.
 	OnForbidden func(http.ResponseWriter, *http.Request)
+
+	// Persistent makes every cookie outlast the browser, for the Lifetime of the Store.
+	//
+	// Deprecated: Use [Manager.Remember].
+	Persistent bool
 }
 
 // withDefaults returns a copy of o, which may be nil, with its zero fields set.

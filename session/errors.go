@@ -2,7 +2,8 @@ package session
 
 import (
 	"errors"
-	"fmt"
+	"strconv"
+	"strings"
 )
 
 var (
@@ -32,7 +33,21 @@ func wrap(operation, subject string, err error) error {
 	case err == nil:
 		return nil
 	case subject == "":
-		return fmt.Errorf("session: %s: %w", operation, err)
+		return &prefixedError{errorPrefix + operation, err}
 	}
-	return fmt.Errorf("session: %s %q: %w", operation, subject, err)
+	return &prefixedError{errorPrefix + operation + " " + strconv.Quote(subject), err}
 }
+
+const errorPrefix = "session: "
+
+// A prefixedError puts a text before its cause, without naming the package twice.
+type prefixedError struct {
+	prefix string
+	cause  error
+}
+
+func (e *prefixedError) Error() string {
+	return e.prefix + ": " + strings.TrimPrefix(e.cause.Error(), errorPrefix)
+}
+
+func (e *prefixedError) Unwrap() error { return e.cause }

@@ -2,7 +2,6 @@ package session_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
@@ -30,22 +29,16 @@ func exampleServer() string {
 }
 
 type User struct {
-	ID    int64  `redis:"user_id"`
-	Role  string `redis:"role"`
-	Items Items  `redis:"items"`
+	ID    int64    `redis:"user_id"`
+	Role  string   `redis:"role"`
+	Items []string `redis:"items,json"`
 }
-
-// Items is a list, which is stored as JSON.
-type Items []string
-
-func (i Items) MarshalText() ([]byte, error)     { return json.Marshal([]string(i)) }
-func (i *Items) UnmarshalText(text []byte) error { return json.Unmarshal(text, (*[]string)(i)) }
 
 // A web application: login, logout and a page for users.
 func Example() {
 	client := redis.NewClient(&redis.Options{Addr: addr})
 	defer client.Close()
-	store, err := session.New[User](client, nil)
+	store, err := session.New[User](client, &session.Options{UserField: "user_id"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -72,7 +65,7 @@ func Example() {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 		}
 	})
-	mux.Handle("GET /me", sessions.Require(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /me", sessions.RequireUser(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sess, err := sessions.Get(r.Context())
 		if err != nil {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
@@ -259,7 +252,7 @@ func ExampleSession_Save() {
 		log.Fatal(err)
 	}
 	sess.Data.Role = "admin"
-	other.Data.Items = Items{"apple"}
+	other.Data.Items = []string{"apple"}
 	if err := errors.Join(sess.Save(ctx), other.Save(ctx)); err != nil {
 		log.Fatal(err)
 	}
@@ -286,7 +279,7 @@ func ExampleSession_Save_errors() {
 		log.Fatal(err)
 	}
 
-	sess.Data.Items = slices.Repeat(Items{"apple"}, 1000)
+	sess.Data.Items = slices.Repeat([]string{"apple"}, 1000)
 	err = sess.Save(ctx)
 	switch {
 	case err == nil:
@@ -314,7 +307,7 @@ func ExampleSession_Update() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	sess, err := store.Start(ctx, User{Items: Items{"apple"}})
+	sess, err := store.Start(ctx, User{Items: []string{"apple"}})
 	if err != nil {
 		log.Fatal(err)
 	}

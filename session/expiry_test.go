@@ -12,7 +12,7 @@ import (
 	"github.com/redispatterns/redispatterns/session"
 )
 
-// The default timeouts, to the millisecond. Only a read extends the idle timeout.
+// The default timeouts, to the millisecond. Administration does not extend the idle timeout.
 func TestIdleTimeoutAndLifetime(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
@@ -20,10 +20,10 @@ func TestIdleTimeoutAndLifetime(t *testing.T) {
 		store := newStore[user](t, c, nil)
 		unused := start(t, store, tanaka)
 		redistest.Sleep(30*time.Minute - time.Millisecond)
-		require.NoError(t, unused.Rotate(ctx))
-		unused.Data.UserID++
-		require.NoError(t, unused.Save(ctx))
-		require.NoError(t, second(store.ByID(ctx, unused.ID)))
+		byID, err := store.ByID(ctx, unused.ID)
+		require.NoError(t, err)
+		byID.Data.UserID++
+		require.NoError(t, byID.Save(ctx))
 		requireTTL(t, c, unused.ID, time.Millisecond)
 		redistest.Sleep(time.Millisecond)
 		requireGone(t, c, unused.ID)

@@ -26,7 +26,11 @@ func operations(store *session.Store[user]) map[string]func(context.Context, *se
 		"load": func(ctx context.Context, sess *session.Session[user]) error {
 			return second(store.Load(ctx, sess.Token()))
 		},
-		"by ID": func(ctx context.Context, sess *session.Session[user]) error { return second(store.ByID(ctx, sess.ID)) },
+		"peek": func(ctx context.Context, sess *session.Session[user]) error {
+			return second(store.Peek(ctx, sess.Token()))
+		},
+		"reload": func(ctx context.Context, sess *session.Session[user]) error { return sess.Reload(ctx) },
+		"by ID":  func(ctx context.Context, sess *session.Session[user]) error { return second(store.ByID(ctx, sess.ID)) },
 		"save": func(ctx context.Context, sess *session.Session[user]) error {
 			sess.Data.UserID++
 			return sess.Save(ctx)
@@ -268,6 +272,7 @@ func TestFullRedis(t *testing.T) {
 	for _, key := range []string{"session:" + sess.ID, "session:~user:42"} {
 		require.Greater(t, c.TTL(ctx, key).Val(), 20*time.Minute, key)
 	}
+	require.NoError(t, store.EndAll(ctx, "42", sess.ID))
 	require.NoError(t, sess.End(ctx))
 }
 

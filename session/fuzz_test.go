@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -96,7 +97,8 @@ func FuzzUser(f *testing.F) {
 			require.NoError(t, store.EndAll(ctx, name))
 		}
 		require.NoError(t, sess.End(ctx))
-		require.ElementsMatch(t, []string{"session:" + other.ID, "session:~user:somebody else"}, c.Keys(ctx, "*").Val())
+		require.ElementsMatch(t, []string{"session:" + other.ID, "session:~user:somebody else"},
+			slices.DeleteFunc(c.Keys(ctx, "*").Val(), func(key string) bool { return strings.HasPrefix(key, "session:~revoked:") }))
 	})
 }
 

@@ -3,10 +3,12 @@ package session
 import (
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redispatterns/redispatterns/internal/logging"
@@ -14,8 +16,8 @@ import (
 
 // A Manager connects a Store to HTTP cookies. It is safe for concurrent use.
 //
-// Start, Remember, Rotate, End and EndAll set a cookie. Call them before writing the
-// response.
+// Start, GetOrStart, Remember, Rotate, End and EndAll set a cookie. Call them before
+// writing the response.
 type Manager[T any] struct {
 	store  *Store[T]
 	opts   ManagerOptions
@@ -33,6 +35,9 @@ func NewManager[T any](store *Store[T], opts *ManagerOptions) (*Manager[T], erro
 	if err != nil {
 		return nil, wrap("new manager", "", err)
 	}
+	if o.Persistent {
+		cookie.MaxAge = int(min(max(store.opts.Lifetime/time.Second, 1), math.MaxInt32))
+	}
 	m := &Manager[T]{store: store, opts: o, cookie: cookie, log: new(logging.Throttle)}
 	if o.OnError == nil {
 		m.opts.OnError = m.logAndReject
@@ -45,6 +50,9 @@ type visit[T any] struct {
 	context.Context
 	manager *Manager[T]
 	request *http.Request
+
+	passive  atomic.Bool // loading does not renew
+	starting sync.Mutex  // held by GetOrStart, so that a request starts one session
 
 	mu       sync.Mutex
 	loaded   bool
@@ -100,6 +108,31 @@ func (m *Manager[T]) Middleware(next http.Handler) http.Handler {
 	})
 }
 
+// Passive is like Middleware, but Get does not extend the idle timeout. Use it for routes
+// that a page polls, so that an open tab does not keep its user logged in. It may be inside
+// Middleware, but must be outside whatever loads the session: Passive(RequireUser(next)).
+func (m *Manager[T]) Passive(next http.Handler) http.Handler {
+	return m.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m.visitOf(r).passive.Store(true)
+		next.ServeHTTP(w, r)
+	}))
+}
+
+// GetOrStart returns the session of the current request. If there is none, it starts a
+// guest's session with the zero T and sets its cookie, for a cart or a flash message. If
+// Redis is unavailable, it returns the error and leaves the cookie alone.
+func (m *Manager[T]) GetOrStart(w http.ResponseWriter, r *http.Request) (*Session[T], error) {
+	v := m.visitOf(r)
+	v.starting.Lock()
+	defer v.starting.Unlock()
+	sess, err := m.get(r.Context(), v)
+	if !errors.Is(err, ErrNotFound) {
+		return sess, err
+	}
+	var guest T
+	return m.Start(w, r, guest)
+}
+
 // Get returns the session of the current request. All calls in a request return the
 // same one.
 func (m *Manager[T]) Get(ctx context.Context) (*Session[T], error) {
@@ -133,8 +166,12 @@ func (m *Manager[T]) get(ctx context.Context, v *visit[T]) (*Session[T], error) 
 
 // load loads the session of a request, if it has one. The caller holds v.mu.
 func (m *Manager[T]) load(ctx context.Context, v *visit[T]) error {
+	load := m.store.Load
+	if v.passive.Load() {
+		load = m.store.Peek
+	}
 	for _, token := range m.tokens(v.request) {
-		sess, err := m.store.Load(ctx, token)
+		sess, err := load(ctx, token)
 		if err == nil {
 			sess.own.managed = true
 			v.sess = sess
@@ -233,9 +270,9 @@ func (m *Manager[T]) endPresented(ctx context.Context, v *visit[T], all bool) er
 	}
 	for _, r := range found {
 		// Without UserField, endAll returns an error.
-		if user := m.store.userOf(r.hash); all && (user != "" || m.store.opts.UserField == "") {
+		if user := r.owner.user; all && (user != "" || m.store.opts.UserField == "") {
 			// The user's own session is the last to end, and can repeat this after an error.
-			if err := m.store.endAll(ctx, user, []string{r.id}); err != nil {
+			if _, err := m.store.endAll(ctx, user, []string{r.id}); err != nil {
 				return err
 			}
 		}
@@ -289,7 +326,7 @@ func (m *Manager[T]) EndOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return m.store.EndAll(ctx, m.store.userOf(sess.own.hash), sess.ID)
+	return m.store.EndAll(ctx, sess.own.owner.user, sess.ID)
 }
 
 // EndByID ends the session with the given ID if it belongs to the current user.
@@ -302,7 +339,7 @@ func (m *Manager[T]) EndByID(ctx context.Context, id string) error {
 	if !isID(id) {
 		return wrap("end by ID", "", ErrNotFound)
 	}
-	return wrap("end by ID", m.store.db.key(id), m.endByID(ctx, m.store.userOf(sess.own.hash), id))
+	return wrap("end by ID", m.store.db.key(id), m.endByID(ctx, sess.own.owner.user, id))
 }
 
 func (m *Manager[T]) endByID(ctx context.Context, user, id string) error {
@@ -310,10 +347,11 @@ func (m *Manager[T]) endByID(ctx context.Context, user, id string) error {
 	if err != nil {
 		return err
 	}
-	if user == "" || m.store.userOf(r.hash) != user {
+	if m.store.opts.UserField == "" || user == "" || r.owner.user != user {
 		return ErrNotFound
 	}
-	return m.store.endThose(ctx, user, []string{id})
+	_, err = m.store.endThose(ctx, Ended, user, []string{id}, nil)
+	return err
 }
 
 // List returns the sessions of the current user, oldest first: "your devices".
@@ -322,5 +360,5 @@ func (m *Manager[T]) List(ctx context.Context) ([]*Session[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	return m.store.List(ctx, m.store.userOf(sess.own.hash))
+	return m.store.List(ctx, sess.own.owner.user)
 }

@@ -202,7 +202,8 @@ func TestInvalidUser(t *testing.T) {
 	require.ErrorContains(t, store.EndAll(ctx, "42", "43"), "an exception is not the ID of a session")
 	plain := newStore[user](t, c, nil)
 	require.EqualError(t, second(plain.List(ctx, "42")), `session: list "42": Options.UserField is not set`)
-	require.Zero(t, n.Trips())
+	require.Equal(t, 2, n.Trips(), "EndAll looks for sessions from before a change of type")
+	require.Zero(t, c.DBSize(ctx).Val())
 }
 
 // A session that changes its user is found under the new one, whichever method changes it.
@@ -461,18 +462,12 @@ func TestFailedLoginsDoNotCount(t *testing.T) {
 	start(t, store, tanaka)
 	tick(t, s)
 	phone := start(t, store, tanaka)
-	replies, cancel := 0, func() {}
-	c.AddHook(lostReply(func() bool {
-		if replies++; replies == 2 {
-			cancel()
-		}
-		return false
-	}))
+	cancel := func() {}
+	c.AddHook(afterEntry(func() { cancel() }))
 	for range 3 {
 		tick(t, s)
 		var request context.Context
 		request, cancel = context.WithCancel(ctx)
-		replies = 0
 		require.ErrorIs(t, second(store.Start(request, tanaka)), context.Canceled)
 		cancel()
 	}
@@ -583,13 +578,7 @@ func TestClientHangsUpDuringALogin(t *testing.T) {
 	guest := login(t, m, user{Username: "guest"})
 	r := httptest.NewRequest(http.MethodGet, "https://example.com/", nil)
 	request, cancel := context.WithCancel(r.Context())
-	replies := 0
-	c.AddHook(lostReply(func() bool {
-		if replies++; replies == 2 { // the session exists and is in the index
-			cancel()
-		}
-		return false
-	}))
+	c.AddHook(afterEntry(cancel))
 	serveRequest(m, func(w http.ResponseWriter, r *http.Request) {
 		require.ErrorIs(t, second(m.Start(w, r, tanaka)), context.Canceled)
 	}, r.WithContext(request), guest)

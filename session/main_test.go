@@ -3,6 +3,9 @@ package session_test
 import (
 	"context"
 	"io"
+	"log"
+	"log/slog"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +19,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // many tests cause failures
+	log.SetOutput(os.Stderr)
 	addr = exampleServer()
 	redistest.Main(m)
 }
@@ -117,6 +122,23 @@ func (f lostReply) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		if err == nil && f() {
 			err = io.ErrUnexpectedEOF
 			cmd.SetErr(err)
+		}
+		return err
+	}
+}
+
+// afterEntry is called after each round trip that begins with a script on the index of user 42.
+type afterEntry func()
+
+func (afterEntry) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (afterEntry) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (f afterEntry) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		err := next(ctx, cmds)
+		if cmds[0].Name() == "eval" && cmds[0].Args()[3] == "session:~user:42" {
+			f()
 		}
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -22,17 +23,17 @@ type Options struct {
 	IdleTimeout time.Duration
 
 	// Lifetime is how long a session lasts at most. The default is 12 hours. For a longer
-	// IdleTimeout, set both.
+	// IdleTimeout, set both. A negative Lifetime means 100 years.
 	Lifetime time.Duration
 
 	// UserField is the tag of the field that identifies the user, such as "user_id". It
-	// is needed to find all sessions of a user, as in List, EndAll and MaxPerUser. A
-	// session that was created before it was set is found after its next use.
+	// is needed for RequireUser, List, EndAll and MaxPerUser. A session in which the field
+	// is zero is a guest's. A session that was created before UserField was set is found
+	// after its next use.
 	UserField string
 
-	// MaxPerUser is how many sessions a user may have. A further login ends the one
-	// that was created first. A Save that changes the user ends none. The default is no
-	// limit.
+	// MaxPerUser is how many sessions a user may have. If a further session gets this user,
+	// by Start, Save, Update or Rotate, the earliest login ends. The default is no limit.
 	MaxPerUser int
 
 	// Timeout is how long an operation may take if Redis does not reply. The default is 2
@@ -43,8 +44,19 @@ type Options struct {
 	// requests. The default is 0.
 	Grace time.Duration
 
-	// MaxBytes limits the size of a session. The default is 16 KiB.
+	// MaxBytes limits the size of a session. The default is 16 KiB. A negative value means
+	// no limit.
 	MaxBytes int
+
+	// Observer receives events, for audit logs and metrics. Without one, failures that no
+	// caller sees are logged with log/slog, at most every 10 seconds.
+	Observer Observer `json:"-"`
+
+	// TouchEvery is the shortest time between two renewals of a session. If it is negative,
+	// every use renews the session.
+	//
+	// Deprecated: Leave it zero, which adapts to the idle timeout of each session.
+	TouchEvery time.Duration `json:",omitempty"`
 }
 
 // Redis refuses times that are much longer.
@@ -57,8 +69,14 @@ func (o *Options) withDefaults() (Options, error) {
 		opts = *o
 	}
 	opts.Prefix = cmp.Or(opts.Prefix, "session:")
+	if opts.Lifetime < 0 {
+		opts.Lifetime = longest
+	}
+	if opts.MaxBytes < 0 {
+		opts.MaxBytes = math.MaxInt
+	}
 	opts.Lifetime = cmp.Or(opts.Lifetime, 12*time.Hour)
-	opts.IdleTimeout = cmp.Or(opts.IdleTimeout, min(30*time.Minute, opts.Lifetime))
+	opts.IdleTimeout = cmp.Or(opts.IdleTimeout, 30*time.Minute)
 	opts.Timeout = cmp.Or(opts.Timeout, 2*time.Second)
 	opts.MaxBytes = cmp.Or(opts.MaxBytes, 16<<10)
 	for _, d := range []struct {
@@ -73,10 +91,8 @@ func (o *Options) withDefaults() (Options, error) {
 		}
 	}
 	switch {
-	case opts.IdleTimeout > opts.Lifetime:
-		return opts, fmt.Errorf("Options.IdleTimeout is %v, longer than Options.Lifetime, which is %v", opts.IdleTimeout, opts.Lifetime)
-	case opts.MaxBytes < 0:
-		return opts, fmt.Errorf("Options.MaxBytes is %d, must not be negative", opts.MaxBytes)
+	case opts.TouchEvery >= opts.IdleTimeout:
+		return opts, fmt.Errorf("Options.TouchEvery is %v, must be less than IdleTimeout, %v", opts.TouchEvery, opts.IdleTimeout)
 	case opts.MaxPerUser < 0:
 		return opts, fmt.Errorf("Options.MaxPerUser is %d, must not be negative", opts.MaxPerUser)
 	case opts.MaxPerUser > 0 && opts.UserField == "":

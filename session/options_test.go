@@ -23,12 +23,10 @@ func TestNewWithInvalidOptions(t *testing.T) {
 	for want, opts := range map[string]session.Options{
 		"Options.IdleTimeout is -1ns, must be from 1ms to 876000h0m0s":                   {IdleTimeout: -1},
 		"Options.IdleTimeout is 2562047h47m16.854775807s, must be from 1ms":              {IdleTimeout: math.MaxInt64},
-		"Options.IdleTimeout is 168h0m0s, longer than Options.Lifetime":                  {IdleTimeout: 7 * 24 * time.Hour},
 		"Options.Lifetime is 1ns, must be from 1ms to 876000h0m0s":                       {Lifetime: 1},
 		"Options.Timeout is 1µs, must be from 1ms":                                       {Timeout: time.Microsecond},
 		"Options.Grace is -1ns, must be from 1ms":                                        {Grace: -1},
 		"Options.Grace is 876000h0m0.000000001s, must be from 1ms":                       {Grace: century + 1},
-		"Options.MaxBytes is -1, must not be negative":                                   {MaxBytes: -1},
 		"Options.MaxPerUser is -1, must not be negative":                                 {MaxPerUser: -1, UserField: "user_id"},
 		"Options.MaxPerUser needs Options.UserField":                                     {MaxPerUser: 1},
 		`Options.UserField is "UserID", must be the tag of a field of session_test.user`: {UserField: "UserID"},
@@ -96,7 +94,7 @@ func TestMaxBytes(t *testing.T) {
 		names := len("user_id") + len("username") + len("role")
 		store := newStore[user](t, c, &session.Options{MaxBytes: names + 10})
 		fits, over := user{UserID: 42, Username: "12345678"}, user{UserID: 42, Username: "123456789"}
-		require.EqualError(t, second(store.Start(ctx, over)), "session: start: session: too large: 30 bytes, more than 29")
+		require.EqualError(t, second(store.Start(ctx, over)), "session: start: too large: 30 bytes, more than 29")
 		sess := start(t, store, fits)
 		before := c.HGetAll(ctx, "session:"+sess.ID).Val()
 		sess.Data = over

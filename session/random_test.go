@@ -99,6 +99,10 @@ func runWorld(t *testing.T, s *redistest.Server, seed uint64) {
 		p.checkAll()
 	}
 	time.Sleep(w.options.Lifetime + time.Minute)
+	for _, key := range s.Mini.Keys() {
+		require.Contains(t, key, "~revoked:", "only revocation records outlast the sessions")
+	}
+	s.Mini.FastForward(400 * 24 * time.Hour)
 	require.Empty(t, s.Mini.Keys(), "every key expires")
 }
 

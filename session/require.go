@@ -33,7 +33,7 @@ func (m *Manager[T]) RequireFunc(allow func(T) bool) func(http.Handler) http.Han
 		}
 		return m.withSession(func(w http.ResponseWriter, r *http.Request, sess *Session[T]) {
 			switch {
-			case m.store.opts.UserField != "" && m.store.userOf(sess.own.hash) == "":
+			case m.store.opts.UserField != "" && sess.own.owner.user == "":
 				m.missing(w, r)
 			case !allow(sess.Data):
 				m.challenge(w, r, "insufficient_scope")

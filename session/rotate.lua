@@ -12,19 +12,20 @@
 -- ARGV[8]...  their names, then name and value of each field to set
 --
 -- Returns the version that the session has now, 0 if the session has ended, or -1 if it has another
--- secret.
+-- secret; and its TTL in milliseconds.
+local left = redis.call('PTTL', KEYS[1])
 local own = redis.call('HMGET', KEYS[1], '_v', '_t')
-if not own[1] then return 0 end
-if own[2] == ARGV[3] then return tonumber(ARGV[6]) end -- a repetition
-if own[2] ~= ARGV[1] and not string.find(ARGV[2], own[2] or '?', 1, true) then return -1 end
-if own[1] ~= ARGV[5] then return tonumber(own[1]) end
-local set = 8 + ARGV[7]
+if not own[1] then return {0, left} end
+if own[2] == ARGV[3] then return {ARGV[6], left} end -- a repetition
+if own[2] ~= ARGV[1] and not string.find(ARGV[2], own[2] or '?', 1, true) then return {-1, left} end
+if own[1] ~= ARGV[5] then return {own[1], left} end
+local set = 8 + tonumber(ARGV[7])
 -- HSET is the first write, so that a full Redis refuses the script.
 redis.call('HSET', KEYS[1], '_t', ARGV[3], '_v', ARGV[6], unpack(ARGV, set))
 redis.call('HDEL', KEYS[1], '_p', '_g', unpack(ARGV, 8, set - 1))
 if ARGV[4] ~= '0' then
   local time = redis.call('TIME')
-  local ends = time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[4]
+  local ends = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000) + tonumber(ARGV[4])
   redis.call('HSET', KEYS[1], '_p', ARGV[1], '_g', string.format('%.0f', ends))
 end
-return tonumber(ARGV[6])
+return {ARGV[6], left}

@@ -6,12 +6,13 @@
 -- ARGV[3]     the number of fields to delete
 -- ARGV[4]...  their names, then name and value of each field to set
 --
--- Returns the version that the session has now, or 0 if the session has ended.
+-- Returns the version that the session has now, or 0 if it has ended, and its TTL in milliseconds.
 local version = redis.call('HGET', KEYS[1], '_v')
-if not version then return 0 end
-if version ~= ARGV[1] then return tonumber(version) end -- after a repetition, this is the new one
-local set = 4 + ARGV[3]
--- HSET is the first write, so that a full Redis refuses the script.
-redis.call('HSET', KEYS[1], '_v', ARGV[2], unpack(ARGV, set))
-if set > 4 then redis.call('HDEL', KEYS[1], unpack(ARGV, 4, set - 1)) end
-return tonumber(ARGV[2])
+if version == ARGV[1] then -- a repetition finds the new version instead
+  version = ARGV[2]
+  local set = 4 + tonumber(ARGV[3])
+  -- HSET is the first write, so that a full Redis refuses the script.
+  redis.call('HSET', KEYS[1], '_v', version, unpack(ARGV, set))
+  if set > 4 then redis.call('HDEL', KEYS[1], unpack(ARGV, 4, set - 1)) end
+end
+return {version or 0, redis.call('PTTL', KEYS[1])}

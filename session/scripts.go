@@ -33,6 +33,10 @@ var (
 	endSource string
 	//go:embed enter.lua
 	enterSource string
+	//go:embed revoke.lua
+	revokeSource string
+	//go:embed now.lua
+	nowSource string
 
 	createScript = script.New(createSource).NoRetry()
 	saveScript   = script.New(saveSource)
@@ -54,19 +58,23 @@ const (
 	fieldGrace    = "_g" // the time in milliseconds when that secret becomes invalid
 	fieldTimes    = "_c" // see times
 	fieldUser     = "_u" // the user whose index has the session
+	fieldMark     = "_o" // see mark
 	fieldRemember = "_r" // present if the cookie lasts
 )
 
 // A db sends the commands of a Store. "Which command" is decided here, and "when" in the other
-// files, except that processRenewal drops renewals if there are too many.
+// files, except that renewalStep drops renewals if there are too many.
 type db struct {
 	*rediscall.Client
 	prefix   string
 	timeout  time.Duration
+	idle     time.Duration
+	limited  bool // by Options.MaxPerUser
+	schema   *schema
 	renewing sync.Map // the renewals that hold a connection: a chan struct{} for each server
 }
 
-func newDB(client redispatterns.Client, opts Options) (*db, error) {
+func newDB(client redispatterns.Client, opts Options, schema *schema) (*db, error) {
 	c, err := rediscall.NewClient(client, opts.Timeout)
 	if err != nil {
 		return nil, err
@@ -78,18 +86,17 @@ func newDB(client redispatterns.Client, opts Options) (*db, error) {
 	if topology.IsAutoPipeliner(client) {
 		c.Redis = &merging{Client: client}
 	}
-	return &db{Client: c, prefix: opts.Prefix, timeout: opts.Timeout}, nil
+	return &db{
+		Client: c, prefix: opts.Prefix, timeout: opts.Timeout, idle: opts.IdleTimeout, limited: opts.MaxPerUser > 0, schema: schema,
+	}, nil
 }
 
 func (d *db) key(id string) string { return d.prefix + id }
 
-// indexKey returns the key of a user's index. No session has it, because IDs have no ~.
-func (d *db) indexKey(user string) string { return d.prefix + "~user:" + user }
-
 // create creates a session with the given fields, names and values in turn. It returns the time of
 // Redis.
 func (d *db) create(ctx context.Context, id string, t times, fields []string) (time.Time, error) {
-	args := appendStrings([]any{t.idle.Milliseconds(), t.lifetime.Milliseconds()}, fields)
+	args := appendFieldArgs([]any{t.idle.Milliseconds(), t.lifetime.Milliseconds()}, fields)
 	created, err := createScript.Int(ctx, d.Client, script.Keys{d.key(id)}, args...)
 	if err == nil && created == 0 {
 		err = errors.New("the key exists")
@@ -99,9 +106,10 @@ func (d *db) create(ctx context.Context, id string, t times, fields []string) (t
 
 // A record is a session as Redis has it.
 type record struct {
-	id   string
-	hash map[string]string
-	left time.Duration // negative if the key has no TTL
+	id    string
+	hash  map[string]string
+	left  time.Duration // negative if the key has no TTL
+	owner owner
 	times
 }
 
@@ -135,7 +143,7 @@ func (d *db) read(ctx context.Context, id string) (record, error) {
 		if err := d.Pipelined(ctx, left, hash); err != nil {
 			return record{}, err
 		}
-		return newRecord(id, left, hash), nil
+		return d.newRecord(id, left, hash), nil
 	})
 	if err == nil && !r.exists() {
 		err = ErrNotFound
@@ -156,7 +164,7 @@ func (d *db) readAll(ctx context.Context, ids []string) ([]record, error) {
 		}
 		var records []record
 		for i, id := range ids {
-			r := newRecord(id, cmds[2*i].(*redis.IntCmd), cmds[2*i+1].(*redis.MapStringStringCmd))
+			r := d.newRecord(id, cmds[2*i].(*redis.IntCmd), cmds[2*i+1].(*redis.MapStringStringCmd))
 			if r.exists() {
 				records = append(records, r)
 			}
@@ -171,63 +179,75 @@ func readCommands(ctx context.Context, key any) (*redis.IntCmd, *redis.MapString
 	return redis.NewIntCmd(ctx, "pttl", key), redis.NewMapStringStringCmd(ctx, "hgetall", key)
 }
 
-func newRecord(id string, left *redis.IntCmd, hash *redis.MapStringStringCmd) record {
-	h := hash.Val()
-	return record{id, h, milliseconds(left.Val()), parseTimes(h[fieldTimes])}
+func (d *db) newRecord(id string, left *redis.IntCmd, hash *redis.MapStringStringCmd) record {
+	r := record{id: id, hash: hash.Val(), left: milliseconds(left.Val())}
+	if r.isFormat1() {
+		r.times = format1Times(r.hash, d.idle)
+	} else {
+		r.times = parseTimes(r.hash[fieldTimes])
+	}
+	r.owner = d.schema.ownerOf(r)
+	return r
 }
 
 // exists reports whether the key has a session.
 func (r record) exists() bool { return r.hash[fieldVersion] != "" }
 
-// renew extends a session by its idle timeout and returns the time that is left, or 0 if it has
-// ended. If user is not empty, the session is entered in the user's index first, so that it does
-// not outlive its entry.
-//
-// Reads continue while Redis refuses writes, so renew does not repeat a command that fails. If many
-// sessions are renewed at once, it gives up after patience.
-func (d *db) renew(ctx context.Context, id, user string, idle, patience time.Duration) (time.Duration, error) {
-	key := d.key(id)
-	renewal := eval(ctx, renewSource, key, user)
-	attempt := func(ctx context.Context) error {
-		if user != "" {
-			if err := d.processRenewal(ctx, d.indexKey(user), patience, d.entry(ctx, user, id, idle)); err != nil {
-				return err
-			}
-		}
-		return d.processRenewal(ctx, key, patience, renewal)
-	}
-	failed, err := rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (failed, _ error) {
-		return attempt(ctx), nil // as a value, because Repeat would repeat after an error
+// renew extends a session by its idle timeout and returns the time that is left. It also writes c,
+// unless the session has changed since it was read.
+func (d *db) renew(ctx context.Context, r record, c changes, maxWait time.Duration) (time.Duration, error) {
+	key := d.key(r.id)
+	args := c.args(r.created.UnixMicro(), r.idle.Milliseconds(), r.lifetime.Milliseconds(), r.hash[fieldVersion])
+	left, err := renewalStep(ctx, d, key, maxWait, func(ctx context.Context) (int64, error) {
+		cmd := eval(ctx, renewSource, key, args...)
+		err := d.Process(ctx, cmd)
+		return cmd.Val(), err
 	})
-	if err = cmp.Or(err, failed); err != nil {
-		return 0, err
+	if err == nil && left == 0 {
+		err = ErrNotFound
 	}
-	return milliseconds(renewal.Val()), nil
+	return milliseconds(left), err
 }
 
 // parallelRenewals is how many renewals can hold a connection to one server, so that reads go on if the
 // server holds writes back.
 const parallelRenewals = 4
 
-// processRenewal sends a command of a renewal. If others are running, it waits for its turn, but not for
-// longer than patience.
-func (d *db) processRenewal(ctx context.Context, key string, patience time.Duration, cmd redis.Cmder) error {
+// renewalStep sends a write of a renewal. Reads continue while Redis refuses writes, so it does not
+// repeat a command that fails. If other renewals are running, it waits for its turn, at most for maxWait.
+func renewalStep[V any](
+	ctx context.Context, d *db, key string, maxWait time.Duration, send func(context.Context) (V, error),
+) (V, error) {
+	type result struct {
+		value V
+		err   error // as a value, because Repeat would repeat after an error
+	}
 	c, _ := d.renewing.LoadOrStore(d.Server(key), make(chan struct{}, parallelRenewals))
 	renewing := c.(chan struct{})
-	wait, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	select {
-	case renewing <- struct{}{}:
-		defer func() { <-renewing }()
-		return d.Process(ctx, cmd)
-	case <-wait.Done():
-		return errors.New("too many renewals")
-	}
+	r, err := rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (result, error) {
+		select {
+		case renewing <- struct{}{}:
+			defer func() { <-renewing }()
+			value, err := send(ctx)
+			return result{value, err}, nil
+		case <-time.After(maxWait):
+			return result{err: errors.New("too many renewals are waiting for Redis")}, nil
+		case <-ctx.Done():
+			return result{}, ctx.Err()
+		}
+	})
+	return r.value, cmp.Or(err, r.err)
+}
+
+// written is the reply to a write.
+type written struct {
+	left  time.Duration // the TTL, after a success
+	newer string        // the version of another request, after a conflict
 }
 
 // save writes changes of a session that still has the given version. If another request has written
-// since, save changes nothing and returns the newer version with ErrConflict.
-func (d *db) save(ctx context.Context, id, version string, c changes) (newer string, err error) {
+// since, save changes nothing and returns ErrConflict.
+func (d *db) save(ctx context.Context, id, version string, c changes) (written, error) {
 	return d.write(ctx, saveScript, id, c, c.args(version, c.version))
 }
 
@@ -235,86 +255,65 @@ func (d *db) save(ctx context.Context, id, version string, c changes) (newer str
 // session may have one of those in tried instead of from.
 func (d *db) rotate(
 	ctx context.Context, id, version, from, tried, to string, grace time.Duration, c changes,
-) (newer string, err error) {
-	return d.write(ctx, rotateScript, id, c, c.args(from, tried, to, grace.Milliseconds(), version, c.version))
+) (written, error) {
+	args := c.args(rediscall.Secret(from), rediscall.Secret(tried), rediscall.Secret(to), grace.Milliseconds(), version, c.version)
+	return d.write(ctx, rotateScript, id, c, args)
 }
 
 // write runs save.lua or rotate.lua. If the reply is lost and time remains, it runs the script again,
 // which recognizes its own change. If that reports a conflict, the first run may have succeeded all
 // the same.
-func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (newer string, err error) {
+func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (written, error) {
 	began, keys, conflict := time.Now(), script.Keys{d.key(id)}, ErrConflict
-	version, err := s.NoRetry().Int(ctx, d.Client, keys, args...)
+	reply, err := s.NoRetry().Ints(ctx, d.Client, 2, keys, args...)
 	if rediscall.IsUnknown(err) {
 		conflict = fmt.Errorf("%w: %w", ErrNoReply, err)
 		ctx, cancel := context.WithDeadline(ctx, began.Add(d.timeout))
 		defer cancel()
-		if version, err = s.Int(ctx, d.Client, keys, args...); err != nil {
-			return "", conflict
+		if reply, err = s.Ints(ctx, d.Client, 2, keys, args...); err != nil {
+			return written{}, conflict
 		}
 	}
+	if err != nil {
+		return written{}, err
+	}
+	version, left := reply[0], milliseconds(reply[1])
 	switch {
-	case err != nil:
-		return "", err
 	case version == 0:
-		return "", ErrNotFound
+		return written{}, ErrNotFound
 	case version < 0:
-		return "", conflict
+		return written{}, conflict
 	case version == number(c.version):
-		return "", nil
+		return written{left: left}, nil
 	}
-	return strconv.FormatInt(version, 10), conflict
+	return written{newer: strconv.FormatInt(version, 10)}, conflict
 }
 
-// end ends sessions, if owner is not empty only those that belong to this user.
-func (d *db) end(ctx context.Context, userField, owner string, ids ...string) error {
-	_, err := rediscall.Repeat(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) (struct{}, error) {
-		cmds := make([]redis.Cmder, len(ids))
-		for i, id := range ids {
-			cmds[i] = eval(ctx, endSource, d.key(id), userField, owner)
-		}
-		return struct{}{}, d.Pipelined(ctx, cmds...)
-	})
+// lastStep runs the last step of an operation. It still has a second if the client hangs up or the
+// deadline passes.
+func lastStep(ctx context.Context, step func(context.Context) error) error {
+	return within(context.WithoutCancel(ctx), time.Second, step)
+}
+
+// within runs step with a time limit. If only this limit is exceeded, the error does not match
+// context.DeadlineExceeded: callers would take that for the end of their own context.
+func within(ctx context.Context, limit time.Duration, step func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := step(limited)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return fmt.Errorf("no reply from Redis within %v", max(limit, 0).Round(time.Millisecond))
+	}
 	return err
 }
 
-// enter adds a session to a user's index and returns the number of entries.
-func (d *db) enter(ctx context.Context, user, id string, idle time.Duration) (int64, error) {
-	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (int64, error) {
-		cmd := d.entry(ctx, user, id, idle)
-		err := d.Process(ctx, cmd)
-		return cmd.Val(), err
-	})
-}
-
-// entry returns the command that adds a session to a user's index. The index keeps it for longer
-// than the session lasts if it is not used again.
-func (d *db) entry(ctx context.Context, user, id string, idle time.Duration) *redis.IntCmd {
-	return eval(ctx, enterSource, d.indexKey(user), id, (2*idle + time.Minute).Milliseconds())
-}
-
-// leave removes sessions that have ended from a user's index.
-func (d *db) leave(ctx context.Context, user string, ids ...string) error {
-	args := appendStrings([]any{"zrem", d.indexKey(user)}, ids)
-	_, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, d.Process(ctx, redis.NewIntCmd(ctx, args...))
-	})
-	return err
-}
-
-// entries returns the IDs in a user's index. Some of their sessions may have ended.
-func (d *db) entries(ctx context.Context, user string) ([]string, error) {
-	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
-		cmd := redis.NewStringSliceCmd(ctx, "zrange", d.indexKey(user), 0, -1)
-		err := d.Process(ctx, cmd)
-		return cmd.Val(), err
-	})
-}
-
-// lastStep returns a context for the last step of an operation. It still has a second if the client hangs
-// up or the deadline passes.
-func lastStep(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+// appendFieldArgs appends names and values in turn. Hooks and traces do not see the values.
+func appendFieldArgs(args []any, fields []string) []any {
+	args = slices.Grow(args, len(fields))
+	for i := 0; i < len(fields); i += 2 {
+		args = append(args, fields[i], rediscall.Secret(fields[i+1]))
+	}
+	return args
 }
 
 func appendStrings(args []any, texts []string) []any {

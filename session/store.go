@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/logging"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
@@ -14,15 +15,18 @@ import (
 type Store[T any] struct {
 	db     *db
 	opts   Options
-	fields []field
-	nobody string // the text of the user field in sessions without a user
+	schema *schema
+	log    *logging.Throttle // for failures that no caller and no Observer sees
 }
 
 // New returns a Store. Every field of T needs a tag, `redis:"name"` or `redis:"-"`.
 //
-// A field can be a string, a boolean, a number, a []byte, a time.Time or a
-// time.Duration. Other types, such as a list of items, need MarshalText and
-// UnmarshalText.
+// A field can be a string, a boolean, a number, a []byte, a time.Time, a time.Duration, a
+// type with MarshalText and UnmarshalText, or a pointer to one of these. Slices, maps and
+// structs need the option json, as in `redis:"roles,json"`. With the option omitempty, a
+// zero value is not stored.
+//
+// A value that would lose data in its stored form is refused when it is saved.
 func New[T any](client redispatterns.Client, opts *Options) (*Store[T], error) {
 	s, err := newStore[T](client, opts)
 	if err != nil {
@@ -36,23 +40,15 @@ func newStore[T any](client redispatterns.Client, options *Options) (*Store[T], 
 	if err != nil {
 		return nil, err
 	}
-	fields, err := fieldsOf(reflect.TypeFor[T]())
+	schema, err := newSchema(reflect.TypeFor[T](), opts.UserField)
 	if err != nil {
 		return nil, err
 	}
-	db, err := newDB(client, opts)
+	db, err := newDB(client, opts, schema)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store[T]{db: db, opts: opts, fields: fields}
-	if opts.UserField != "" {
-		f := s.userField()
-		if f == nil {
-			return nil, fmt.Errorf("Options.UserField is %q, must be the tag of a field of %v", opts.UserField, reflect.TypeFor[T]())
-		}
-		s.nobody, _, err = f.encode(reflect.ValueOf(new(T)).Elem())
-	}
-	return s, err
+	return &Store[T]{db: db, opts: opts, schema: schema, log: new(logging.Throttle)}, nil
 }
 
 // Start begins a session. Give its Token to the user.
@@ -68,6 +64,7 @@ func (s *Store[T]) Start(ctx context.Context, data T) (*Session[T], error) {
 // request could arrive after the user has logged out, and bring the session back. So a session can
 // remain until it expires, but no caller has its token.
 func (s *Store[T]) create(ctx context.Context, data T, t times, remember bool) (*Session[T], error) {
+	t.idle = min(t.idle, t.lifetime)
 	sess := newSession(s, record{times: t})
 	sess.Data = data
 	c, err := sess.changes()
@@ -77,19 +74,25 @@ func (s *Store[T]) create(ctx context.Context, data T, t times, remember bool) (
 	if remember {
 		c.set = append(c.set, fieldRemember, "1")
 	}
+	if s.schema.user != nil {
+		text, _ := c.value(s.opts.UserField)
+		c.set = append(c.set, fieldMark, s.schema.mark(text, sinceCreation))
+		if user := s.schema.userIn(text); user != "" {
+			c.set = append(c.set, fieldUser, user)
+		}
+	}
 	sess.own.hash = map[string]string{}
 	c.applyTo(sess.own.hash)
 	c.set = append(c.set, fieldVersion, c.version)
-	if user := s.userOf(sess.own.hash); user != "" {
-		c.set = append(c.set, fieldUser, user)
-	}
 	began := time.Now()
 	for pause := firstPause; ; pause *= 2 {
 		id, secret, sent := newID(), newSecret(), time.Now()
 		created, err := s.db.create(ctx, id, t, append(c.set, fieldSecret, hashSecret(secret)))
 		if err == nil {
 			sess.ID, sess.own.id, sess.own.secrets.token = id, id, id+"."+secret
-			sess.CreatedAt, sess.LastSeen, sess.ExpiresAt = created, sent, sent.Add(min(t.idle, t.lifetime))
+			sess.CreatedAt, sess.LastSeen, sess.ExpiresAt = created, sent, sent.Add(t.idle)
+			sess.own.created, sess.own.renewed, sess.own.left, sess.own.readAt = created, created, t.idle, sent
+			sess.own.owner = s.schema.ownerOf(sess.own.record)
 			return sess, nil
 		}
 		if !rediscall.IsUnknown(err) || time.Since(began)+pause > s.opts.Timeout || !rediscall.Sleep(ctx, pause) {
@@ -101,21 +104,35 @@ func (s *Store[T]) create(ctx context.Context, data T, t times, remember bool) (
 // Load returns the session with the given token and extends its idle timeout.
 func (s *Store[T]) Load(ctx context.Context, token string) (*Session[T], error) {
 	began := time.Now()
+	sess, err := s.peek(ctx, "load", token, began)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.renewLoaded(ctx, sess, began); err != nil {
+		return nil, sess.wrap("load", err)
+	}
+	return sess, nil
+}
+
+// Peek is like Load, but does not extend the idle timeout and never writes. Use it for
+// requests that are no sign of the user's activity, such as polling.
+func (s *Store[T]) Peek(ctx context.Context, token string) (*Session[T], error) {
+	return s.peek(ctx, "peek", token, time.Now())
+}
+
+func (s *Store[T]) peek(ctx context.Context, operation, token string, began time.Time) (*Session[T], error) {
 	r, err := s.open(ctx, token)
 	if r.id == "" {
-		return nil, wrap("load", "", err)
+		return nil, wrap(operation, "", err)
 	}
 	var sess *Session[T]
 	if err == nil {
 		sess, err = s.session(r, began)
 	}
-	if err == nil {
-		sess.own.secrets.token = token
-		err = s.renew(ctx, sess, r, began)
-	}
 	if err != nil {
-		return nil, wrap("load", s.db.key(r.id), err)
+		return nil, wrap(operation, s.db.key(r.id), err)
 	}
+	sess.own.secrets.token = token
 	return sess, nil
 }
 
@@ -126,8 +143,8 @@ func (s *Store[T]) open(ctx context.Context, token string) (record, error) {
 		return record{}, ErrNotFound
 	}
 	r, err := s.db.read(ctx, id)
-	if err == nil && !r.opens(secret) {
-		err = ErrNotFound
+	if err == nil {
+		err = s.checkSecret(ctx, r, secret)
 	}
 	r.id = id
 	return r, err
@@ -149,63 +166,64 @@ func (s *Store[T]) ByID(ctx context.Context, id string) (*Session[T], error) {
 	return sess, wrap("by ID", s.db.key(id), err)
 }
 
-// maxRenewal is how often a session is renewed at least, if it is used. Otherwise LastSeen would be
-// days old in a session with a long idle timeout.
-const maxRenewal = time.Hour
-
-// renew extends the idle timeout of sess if a tenth of it has passed, or if the session is not in
-// the index of its user yet. If that fails, the session has still been read.
-func (s *Store[T]) renew(ctx context.Context, sess *Session[T], r record, began time.Time) error {
-	user := s.userOf(r.hash)
-	if s.opts.UserField == "" {
-		user = r.hash[fieldUser] // another Store has an index, which would lose the session
-	}
-	if r.sinceRenewal() < min(r.idle/10, maxRenewal) && (user == "" || user == r.hash[fieldUser]) {
-		return nil
-	}
-	ctx, cancel := context.WithDeadline(ctx, began.Add(s.opts.Timeout))
-	defer cancel()
-	patience := 100 * time.Millisecond
-	if r.sinceRenewal() > r.idle/2 { // the next use may come too late for a renewal
-		patience = time.Second
-	}
+// reread returns a fresh copy of sess.
+func (s *Store[T]) reread(ctx context.Context, sess *Session[T]) (*Session[T], error) {
 	sent := time.Now()
-	left, err := s.db.renew(ctx, r.id, user, r.idle, patience)
-	switch {
-	case err != nil:
-		return nil
-	case left == 0:
-		return ErrNotFound
+	r, err := s.db.read(ctx, sess.own.id)
+	if err != nil {
+		return nil, err
 	}
-	sess.LastSeen, sess.ExpiresAt = sent, sent.Add(left)
-	return nil
+	fresh, err := s.session(r, sent)
+	if err != nil {
+		return nil, err
+	}
+	fresh.own.secrets, fresh.own.managed = sess.own.secrets, sess.own.managed
+	return fresh, nil
+}
+
+func (s *Store[T]) reload(ctx context.Context, sess *Session[T]) error {
+	fresh, err := s.reread(ctx, sess)
+	if _, secret, ok := splitToken(sess.Token()); ok && err == nil {
+		err = s.checkSecret(ctx, fresh.own.record, secret)
+	}
+	if err == nil {
+		*sess = *fresh
+	}
+	return err
 }
 
 // session returns the session in r, which was read after sent. The error matches ErrNotFound if the
 // data does not fit T.
 func (s *Store[T]) session(r record, sent time.Time) (*Session[T], error) {
 	sess := newSession(s, r)
-	sess.CreatedAt, sess.LastSeen, sess.ExpiresAt = r.created, sent.Add(-r.sinceRenewal()), sent.Add(max(r.left, 0))
-	if err := decode(s.fields, reflect.ValueOf(&sess.Data).Elem(), r.hash); err != nil {
+	sess.own.readAt = sent
+	sess.CreatedAt, sess.LastSeen, sess.ExpiresAt = r.created, sent.Add(-max(r.sinceRenewal(), 0)), sent.Add(max(r.left, 0))
+	if tag := s.opts.UserField; tag != "" && r.owner.user == "" && r.hash[tag] != s.schema.nobody {
+		delete(r.hash, tag) // a guest of an earlier struct, whose 0 must not become the user "0"
+	}
+	if err := decode(s.schema.fields, reflect.ValueOf(&sess.Data).Elem(), r.hash); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotFound, err)
+	}
+	if r.owner.misread {
+		return nil, fmt.Errorf("%w: its user was stored before field %q got another tag or type", ErrNotFound, s.opts.UserField)
 	}
 	return sess, nil
 }
 
-// opens reports whether a token with the given secret is valid.
-func (r record) opens(secret string) bool {
+// checkSecret returns ErrNotFound unless a token with the given secret is valid.
+func (s *Store[T]) checkSecret(ctx context.Context, r record, secret string) (err error) {
 	if isHashOf(secret, r.hash[fieldSecret]) {
-		return true
+		return nil
+	}
+	if !isHashOf(secret, r.hash[fieldPrevious]) {
+		return ErrNotFound
 	}
 	now := r.renewed.Add(r.sinceRenewal()) // by the clock of Redis
-	return isHashOf(secret, r.hash[fieldPrevious]) && now.UnixMilli() < number(r.hash[fieldGrace])
-}
-
-// sinceRenewal returns how long ago the session was last renewed. It had its idle timeout left
-// then, or the rest of its lifetime.
-func (r record) sinceRenewal() time.Duration {
-	if r.left < 0 {
-		return r.idle // another program has removed the TTL
+	if r.isFormat1() {
+		now, err = s.db.format1Now(ctx, r.id)
 	}
-	return min(r.idle, r.created.Add(r.lifetime).Sub(r.renewed)) - r.left
+	if err == nil && now.UnixMilli() >= number(r.hash[fieldGrace]) {
+		return ErrNotFound
+	}
+	return err
 }

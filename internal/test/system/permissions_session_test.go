@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 Deprecated methods must work under the ACL too.
+
 package system_test
 
 import (
@@ -28,11 +30,12 @@ func sessions(c *calls, client redispatterns.Client) {
 		store, err := session.New[data](client, &o)
 		c.did("New", err)
 		useStore(c, store, plain, o.UserField != "")
+		useDeprecatedStore(c, store, o.UserField != "")
 		useManager(c, store, o.UserField != "")
 	}
 	knows[session.Store[data]](c)
 	knows[session.Session[data]](c, "Token", "String", "GoString", "LogValue")
-	knows[session.Manager[data]](c, "Middleware", "Require") // called by every visit
+	knows[session.Manager[data]](c, "Middleware", "Handler", "Passive", "Require", "RequireUser", "RequireFunc", "Cookie", "Store")
 }
 
 func useStore(c *calls, store, plain *session.Store[data], indexed bool) {
@@ -54,6 +57,9 @@ func useStore(c *calls, store, plain *session.Store[data], indexed bool) {
 	sess, err = store.Load(c.ctx, sess.Token())
 	c.did("Store.Load", err)
 	c.did("Session.Update", sess.Update(c.ctx, func(d *data) error { d.User += "2"; return nil }))
+	_, err = store.Peek(c.ctx, sess.Token())
+	c.did("Store.Peek", err)
+	c.did("Session.Reload", sess.Reload(c.ctx))
 	_, err = store.ByID(c.ctx, sess.ID)
 	c.did("Store.ByID", err)
 	if indexed {
@@ -65,6 +71,20 @@ func useStore(c *calls, store, plain *session.Store[data], indexed bool) {
 		c.did("Store.EndAll", store.EndAll(c.ctx, sess.Data.User, second.ID))
 	}
 	c.did("Session.End", sess.End(c.ctx))
+}
+
+func useDeprecatedStore(c *calls, store *session.Store[data], indexed bool) {
+	sess, err := store.Create(c.ctx, data{User: redistest.ID()})
+	c.did("Store.Create", err)
+	c.did("Store.Save", store.Save(c.ctx, sess))
+	c.did("Store.Update", store.Update(c.ctx, sess, func(d *data) error { d.Role = "x"; return nil }))
+	c.did("Store.Rotate", store.Rotate(c.ctx, sess))
+	c.did("Store.Touch", store.Touch(c.ctx, sess.ID))
+	if indexed {
+		_, err = store.DestroyAll(c.ctx, sess.Data.User, sess.ID)
+		c.did("Store.DestroyAll", err)
+	}
+	c.did("Store.Destroy", store.Destroy(c.ctx, sess.ID))
 }
 
 // useManager calls all methods of a Manager in requests.
@@ -89,6 +109,12 @@ func useManager(c *calls, store *session.Store[data], indexed bool) {
 			cookie = set.Name + "=" + set.Value
 		}
 	}
+	visit("Logout", m.Logout)
+	cookie = ""
+	visit("GetOrStart", func(w http.ResponseWriter, r *http.Request) error {
+		_, err := m.GetOrStart(w, r)
+		return err
+	})
 	visit("Start", func(w http.ResponseWriter, r *http.Request) error {
 		_, err := m.Start(w, r, data{User: redistest.ID()})
 		return err
@@ -111,6 +137,10 @@ func useManager(c *calls, store *session.Store[data], indexed bool) {
 			return err
 		})
 		visit("EndOthers", func(_ http.ResponseWriter, r *http.Request) error { return m.EndOthers(r.Context()) })
+		visit("LogoutOthers", func(_ http.ResponseWriter, r *http.Request) error {
+			_, err := m.LogoutOthers(r)
+			return err
+		})
 		visit("EndByID", func(_ http.ResponseWriter, r *http.Request) error {
 			err := m.EndByID(r.Context(), redistest.ID()[:20])
 			if errors.Is(err, session.ErrNotFound) {

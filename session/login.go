@@ -1,0 +1,125 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+// login creates a session and admits it to the index of its user. Then it ends the previous sessions of
+// the browser. If any of this fails, the new session ends, because nobody gets its token.
+func (s *Store[T]) login(ctx context.Context, data T, t times, remember bool, previous []record) (*Session[T], error) {
+	sess, err := s.create(ctx, data, t, remember)
+	if err != nil {
+		return nil, err
+	}
+	user := sess.own.owner.user
+	if user != "" {
+		err = s.admit(ctx, sess, previous)
+	}
+	if err == nil {
+		err = ctx.Err() // if the client has hung up, the browser keeps what it has
+	}
+	for i := 0; i < len(previous) && err == nil; i++ {
+		err = lastStep(ctx, func(ctx context.Context) error { return s.end(ctx, previous[i]) })
+	}
+	if err != nil {
+		s.report(ctx, "undo start", user, sess.ID, lastStep(ctx, func(ctx context.Context) error {
+			_, err := s.remove(ctx, sess.own.record, anyUser)
+			return err
+		}))
+		return nil, err
+	}
+	s.observe(ctx, Started, user, sess.ID)
+	return sess, nil
+}
+
+// admit enters a new session in the index of its user and makes room for it.
+func (s *Store[T]) admit(ctx context.Context, sess *Session[T], previous []record) error {
+	o := &sess.own.owner
+	e, err := s.db.enter(ctx, o.user, sess.own.record)
+	if err != nil {
+		return err
+	}
+	// The time of creation serves as the stamp, unless the clock of the index contradicts it.
+	if o.since <= e.cutoffs.all || o.since > e.stamp() {
+		o.since = e.stamp()
+		c := changes{version: newVersion(), set: []string{fieldMark, s.schema.mark(o.user, o.since)}}
+		// A concurrent login may already have displaced the session, as it may a moment later.
+		if err := s.write(ctx, sess, c, mergeOnConflict, s.db.save); err != nil && !errors.Is(err, ErrNotFound) {
+			return err
+		}
+	}
+	if !s.isCrowded(e) {
+		return nil
+	}
+	return s.makeRoom(ctx, sess.own.record, e, previous)
+}
+
+// prepareUser precedes a write that sets the user field of r to text. It enters the session in the
+// new user's index, so that EndAll finds it even if the reply to the write is lost. It adds the fields
+// that record the owner to c.
+func (s *Store[T]) prepareUser(ctx context.Context, r record, text string, c *changes) (e entry, err error) {
+	user := s.schema.userIn(text)
+	if user != "" {
+		if e, err = s.db.enter(ctx, user, r); err != nil {
+			return e, err
+		}
+		if r.owner.stamped && r.owner.since <= e.ownerCutoff { // a new stamp must not revive it
+			return e, s.endRevoked(ctx, r)
+		}
+	}
+	c.set = append(c.set, fieldMark, s.schema.mark(text, e.stamp()))
+	// With MaxPerUser the session stays unsettled: if this call fails to make room, the next Load does.
+	if user == "" || s.opts.MaxPerUser > 0 {
+		c.delete = append(c.delete, fieldUser)
+	} else {
+		c.set = append(c.set, fieldUser, user)
+	}
+	return e, nil
+}
+
+// finishUser follows a write that has changed the user field.
+func (s *Store[T]) finishUser(ctx context.Context, sess *Session[T], e entry) {
+	sess.own.owner = s.schema.ownerOf(sess.own.record)
+	// The count in e is from before the write, and so may lack concurrent logins.
+	if user := sess.own.owner.user; user != "" && s.opts.MaxPerUser > 0 {
+		s.report(ctx, "enforce MaxPerUser", user, sess.own.id, lastStep(ctx, func(ctx context.Context) error {
+			return s.makeRoom(ctx, sess.own.record, e, nil)
+		}))
+	}
+}
+
+func (s *Store[T]) isCrowded(e entry) bool {
+	return s.opts.MaxPerUser > 0 && e.count > int64(s.opts.MaxPerUser)
+}
+
+// makeRoom ends the earliest logins of a user until MaxPerUser remain. It does not count those in ending,
+// which login ends next. Of several logins at the same time, the last one sees all sessions.
+func (s *Store[T]) makeRoom(ctx context.Context, latest record, e entry, ending []record) error {
+	user := latest.owner.user
+	found, err := s.sessionsOf(ctx, user)
+	found = slices.DeleteFunc(found, func(r record) bool {
+		return slices.ContainsFunc(ending, func(other record) bool { return other.id == r.id })
+	})
+	surplus := len(found) - s.opts.MaxPerUser
+	if err != nil || surplus <= 0 {
+		return err
+	}
+	slices.SortStableFunc(found, func(a, b record) int { return cmp.Compare(a.owner.since, b.owner.since) })
+	// If the clock was set back since another login, the latest seems old. It must not end.
+	last := found[len(found)-1].owner.since
+	setBack := last > e.now+(time.Since(e.sent)+s.opts.Timeout).Microseconds()
+	i := slices.IndexFunc(found, func(r record) bool { return r.id == latest.id })
+	if i >= 0 && setBack {
+		found = slices.Concat(found[:i], found[i+1:], found[i:i+1])
+	}
+	var ids []string
+	for _, r := range found[:surplus] {
+		ids = append(ids, r.id)
+	}
+	_, err = s.endThose(ctx, Displaced, user, ids, nil)
+	return err
+}

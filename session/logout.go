@@ -1,0 +1,103 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+)
+
+// Redis may evict a user's index, and EndAll then misses sessions. So EndAll also writes a cutoff to
+// the user's revocation record. A renewal ends a session whose stamp, the time at which it got its
+// user, is not after the cutoff. Both follow the clock of the server that has the index.
+
+// EndAll ends all sessions of a user, except those with the given IDs. If Redis has evicted
+// the user's index, the sessions end at their next renewal instead of at once.
+func (s *Store[T]) EndAll(ctx context.Context, user string, except ...string) error {
+	_, err := s.endAll(ctx, user, except)
+	return wrap("end all", user, err)
+}
+
+// endAll returns how many sessions it has ended.
+func (s *Store[T]) endAll(ctx context.Context, user string, except []string) (int, error) {
+	for _, id := range except {
+		if !isID(id) {
+			return 0, errors.New("an exception is not the ID of a session")
+		}
+	}
+	if err := s.schema.checkIndexed(user); err != nil {
+		return 0, err
+	}
+	// The cutoff is fixed before it is written, so that a write that arrives late spares later logins.
+	ids, cutoff, err := s.db.entriesAndCutoff(ctx, user)
+	if err != nil {
+		return 0, err
+	}
+	// A user that the field cannot hold is a mistake, unless an earlier type has left sessions.
+	if err := s.schema.checkText(user); err != nil && len(ids) == 0 {
+		return 0, err
+	}
+	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(except, id) })
+	return s.endThose(ctx, Ended, user, ids, &revocation{cutoff, except})
+}
+
+// endThose ends those of the given sessions that belong to user, and returns how many. It also writes
+// rev, unless that is nil.
+func (s *Store[T]) endThose(ctx context.Context, kind EventKind, user string, ids []string, rev *revocation) (int, error) {
+	targets := make([]target, len(ids))
+	for i, id := range ids {
+		targets[i] = target{id, s.opts.UserField}
+	}
+	result, err := s.db.end(ctx, user, targets, rev)
+	if len(result.spared) > 0 {
+		retagged, failed := s.endRetagged(ctx, user, result.spared)
+		result.ended, err = append(result.ended, retagged...), cmp.Or(err, failed)
+	}
+	s.observe(ctx, kind, user, result.ended...)
+	if err == nil && len(ids) > 0 {
+		s.report(ctx, "leave index", user, "", s.db.leave(ctx, user, ids...)) // otherwise the entries expire
+	}
+	return len(result.ended), err
+}
+
+// endRetagged ends those of the given sessions that have user under an earlier tag.
+func (s *Store[T]) endRetagged(ctx context.Context, user string, ids []string) (ended []string, err error) {
+	found, err := s.db.readAll(ctx, ids)
+	var targets []target
+	for _, r := range found {
+		if tag := s.schema.tagOf(r, user); tag != "" {
+			targets = append(targets, target{r.id, tag})
+		}
+	}
+	if err != nil || len(targets) == 0 {
+		return nil, err
+	}
+	result, err := s.db.end(ctx, user, targets, nil)
+	return result.ended, err
+}
+
+// end ends one session, whoever it belongs to by now.
+func (s *Store[T]) end(ctx context.Context, r record) error {
+	ended, err := s.remove(ctx, r, anyUser)
+	s.observe(ctx, Ended, r.owner.user, ended...)
+	return err
+}
+
+// endRevoked ends a session that EndAll has missed, and returns ErrNotFound. After a failure, the
+// next renewal tries again.
+func (s *Store[T]) endRevoked(ctx context.Context, r record) error {
+	ended, err := s.remove(ctx, r, r.owner.tag)
+	s.observe(ctx, Ended, r.owner.user, ended...)
+	s.report(ctx, "end revoked", r.owner.user, r.id, err)
+	return ErrNotFound
+}
+
+// remove deletes a session and its entry without an event. The tag is that of a target.
+func (s *Store[T]) remove(ctx context.Context, r record, tag string) (ended []string, err error) {
+	user := r.owner.user
+	result, err := s.db.end(ctx, user, []target{{r.id, tag}}, nil)
+	if err == nil && user != "" {
+		s.report(ctx, "leave index", user, r.id, s.db.leave(ctx, user, r.id))
+	}
+	return result.ended, err
+}

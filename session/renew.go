@@ -1,0 +1,143 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+// maxRenewal is how often a session is renewed at least, if it is used. Otherwise LastSeen would be
+// days old in a session with a long idle timeout.
+const maxRenewal = time.Hour
+
+// sinceRenewal returns how long ago the session was last renewed. It had its idle timeout left
+// then, or the rest of its lifetime.
+func (r record) sinceRenewal() time.Duration {
+	if r.left < 0 {
+		return r.idle // another program has removed the TTL
+	}
+	return min(r.idle, r.created.Add(r.lifetime).Sub(r.renewed)) - r.left
+}
+
+// isDue reports whether enough of the idle timeout has passed for a renewal.
+func (s *Store[T]) isDue(r record) bool {
+	interval := min(r.idle/10, maxRenewal)
+	if every := s.opts.TouchEvery; every != 0 && every < r.idle {
+		interval = every
+	}
+	return r.sinceRenewal() >= interval || (r.left > r.idle && r.isFormat1())
+}
+
+// isUnsettled reports whether a renewal has yet to confirm the session's place in its user's index.
+func (r record) isUnsettled() bool { return r.owner.user != "" && r.owner.user != r.hash[fieldUser] }
+
+// renewLoaded renews a session that was just read, if that is due.
+func (s *Store[T]) renewLoaded(ctx context.Context, sess *Session[T], began time.Time) error {
+	if !s.isDue(sess.own.record) && !sess.own.isUnsettled() {
+		return nil
+	}
+	return s.tryRenewal(ctx, sess, began, func(ctx context.Context) error { return s.renew(ctx, sess, sess.own.record) })
+}
+
+// renewWritten renews a session that the holder of its token has written, if that is due.
+func (s *Store[T]) renewWritten(ctx context.Context, sess *Session[T], began time.Time) error {
+	r := sess.own.record
+	r.left -= time.Since(sess.own.readAt)
+	if sess.Token() == "" || !s.isDue(r) {
+		return nil
+	}
+	return s.tryRenewal(ctx, sess, began, func(ctx context.Context) error { return s.touch(ctx, sess) })
+}
+
+// tryRenewal runs a renewal in what remains of an operation's timeout. The operation has succeeded,
+// so the only error that its caller gets is ErrNotFound.
+func (s *Store[T]) tryRenewal(ctx context.Context, sess *Session[T], began time.Time, renew func(context.Context) error) error {
+	err := within(ctx, s.opts.Timeout-time.Since(began), renew)
+	if errors.Is(err, ErrNotFound) {
+		return err
+	}
+	s.report(ctx, "renew", sess.own.owner.user, sess.own.id, err)
+	return nil
+}
+
+// touch renews a session. It reads the session first, because an old copy may show a former user.
+func (s *Store[T]) touch(ctx context.Context, sess *Session[T]) error {
+	r, err := s.db.read(ctx, sess.own.id)
+	if err != nil {
+		return err
+	}
+	return s.renew(ctx, sess, r)
+}
+
+// renew extends the idle timeout of sess, which Redis has as r. The index comes first, so that the
+// session does not outlive its entry, and a revoked session is never extended.
+func (s *Store[T]) renew(ctx context.Context, sess *Session[T], r record) error {
+	maxWait := 100 * time.Millisecond
+	if r.sinceRenewal() > r.idle/2 { // the next use may come too late for a renewal
+		maxWait = time.Second
+	}
+	c := changes{delete: r.format1Fields()}
+	if r.owner.user != "" {
+		var err error
+		if c.set, err = s.reenter(ctx, r, maxWait); err != nil {
+			return err
+		}
+	}
+	sent := time.Now()
+	left, err := s.db.renew(ctx, r, c, maxWait)
+	if err != nil {
+		return err
+	}
+	sess.LastSeen, sess.ExpiresAt = sent, sent.Add(left)
+	sess.own.left, sess.own.readAt = left, sent
+	if left < r.idle { // only then does sinceRenewal depend on it
+		sess.own.renewed = r.created.Add(r.lifetime - left)
+	}
+	return nil
+}
+
+// reenter keeps a session in the index of its user, or ends it if it was revoked. It returns the
+// fields that the renewal sets.
+func (s *Store[T]) reenter(ctx context.Context, r record, maxWait time.Duration) (set []string, err error) {
+	user, since := r.owner.user, r.owner.since
+	if !r.owner.stamped {
+		if since, err = s.inferSince(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	e, err := s.db.reenter(ctx, r, maxWait)
+	if err != nil {
+		return nil, err
+	}
+	if since <= e.cutoffs.own {
+		return nil, s.endRevoked(ctx, r)
+	}
+	if r.owner.stamped && r.isUnsettled() && s.isCrowded(e) { // see prepareUser
+		if err := s.makeRoom(ctx, r, e, nil); err != nil {
+			return nil, err
+		}
+	}
+	if r.isUnsettled() {
+		set = append(set, fieldUser, user)
+	}
+	if !r.owner.stamped && !r.owner.misread && s.schema.user != nil {
+		set = append(set, fieldMark, s.schema.mark(user, min(since, e.stamp())))
+	}
+	return set, nil
+}
+
+// inferSince returns a stamp for a session that has none, or ends the session if it was revoked. A
+// session from before the cutoff may have got its user afterwards. Then it is in the index, which
+// EndAll had emptied.
+func (s *Store[T]) inferSince(ctx context.Context, r record) (int64, error) {
+	cutoffs, err := s.db.cutoffs(ctx, r.owner.user, r.id)
+	if err != nil || r.owner.since > cutoffs.own {
+		return r.owner.since, err
+	}
+	ids, err := s.db.entries(ctx, r.owner.user)
+	if err == nil && !slices.Contains(ids, r.id) {
+		err = s.endRevoked(ctx, r)
+	}
+	return cutoffs.own + 1, err
+}

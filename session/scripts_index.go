@@ -1,0 +1,199 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/rediskey"
+)
+
+// This file has the commands for a user's index and revocation record. The two share a hash slot, so
+// one round trip reaches both. Each command still has one key: Redis refuses a script with a missing
+// second key while its slot migrates.
+
+const (
+	indexName = "~user:" // no session has this name, because IDs have no ~
+	fieldAll  = "all"    // the cutoff in a revocation record
+)
+
+func (d *db) indexKey(user string) string { return d.prefix + indexName + user }
+
+func (d *db) revocationKey(user string) string {
+	return rediskey.Companion(d.prefix, "revoked", indexName+user)
+}
+
+// cutoffs are what a revocation record says about a session, in microseconds. Without one they are 0.
+type cutoffs struct {
+	all int64 // of the last EndAll
+	own int64 // of the last EndAll that made no exception for the session
+}
+
+func (d *db) cutoffsCommand(ctx context.Context, user, id string) *redis.SliceCmd {
+	return redis.NewSliceCmd(ctx, "hmget", d.revocationKey(user), fieldAll, id)
+}
+
+func parseCutoffs(cmd *redis.SliceCmd) (c cutoffs) {
+	reply := cmd.Val()
+	if len(reply) != 2 {
+		return c
+	}
+	if all, ok := reply[0].(string); ok {
+		c = cutoffs{number(all), number(all)}
+	}
+	if own, ok := reply[1].(string); ok {
+		c.own = number(own)
+	}
+	return c
+}
+
+// next returns now, or a time after the last cutoff if the clock stands still or was set back.
+func (c cutoffs) next(now int64) int64 { return max(now, c.all+1) }
+
+func (d *db) cutoffs(ctx context.Context, user, id string) (cutoffs, error) {
+	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (cutoffs, error) {
+		cmd := d.cutoffsCommand(ctx, user, id)
+		err := d.Process(ctx, cmd)
+		return parseCutoffs(cmd), err
+	})
+}
+
+// An entry is what Redis replies when a session is entered in an index.
+type entry struct {
+	sent        time.Time
+	now         int64 // by the clock of the index, in microseconds
+	count       int64 // at least the number of sessions in the index
+	cutoffs     cutoffs
+	ownerCutoff int64 // for the user that the session has had so far
+}
+
+// stamp returns the stamp of a session that gets its user now.
+func (e entry) stamp() int64 { return e.cutoffs.next(e.now) }
+
+// enter adds a session to a user's index.
+func (d *db) enter(ctx context.Context, user string, r record) (entry, error) {
+	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (entry, error) {
+		return d.sendEntry(ctx, user, r, d.limited)
+	})
+}
+
+// reenter is enter as a step of a renewal.
+func (d *db) reenter(ctx context.Context, r record, maxWait time.Duration) (entry, error) {
+	countAll := d.limited && r.isUnsettled()
+	return renewalStep(ctx, d, d.indexKey(r.owner.user), maxWait, func(ctx context.Context) (entry, error) {
+		return d.sendEntry(ctx, r.owner.user, r, countAll)
+	})
+}
+
+// sendEntry keeps a session in the index for longer than it lasts if it is not used again. With
+// countAll, the count includes sessions of format 1.
+func (d *db) sendEntry(ctx context.Context, user string, r record, countAll bool) (e entry, err error) {
+	e.sent = time.Now()
+	keep := 2*r.idle + time.Minute
+	entered := redis.NewIntSliceCmd(ctx, "eval", enterSource, 1, d.indexKey(user), r.id, keep.Milliseconds())
+	revoked := d.cutoffsCommand(ctx, user, r.id)
+	cmds, ownerRevoked := []redis.Cmder{entered, revoked}, revoked
+	if r.owner.stamped && r.owner.user != user {
+		ownerRevoked = d.cutoffsCommand(ctx, r.owner.user, r.id)
+		cmds = append(cmds, ownerRevoked)
+	}
+	if countAll {
+		old := redis.NewIntCmd(ctx, "zcard", d.format1IndexKey(user))
+		err = d.withFormat1Index(ctx, old, cmds...)
+		e.count = old.Val()
+	} else {
+		err = d.Pipelined(ctx, cmds...)
+	}
+	if err != nil {
+		return e, err
+	}
+	reply := entered.Val()
+	if len(reply) != 2 {
+		return e, fmt.Errorf("the script returned %d values, not 2", len(reply))
+	}
+	e.count, e.now = e.count+reply[0], reply[1]
+	e.cutoffs, e.ownerCutoff = parseCutoffs(revoked), parseCutoffs(ownerRevoked).own
+	return e, nil
+}
+
+// leave removes sessions that have ended from a user's index.
+func (d *db) leave(ctx context.Context, user string, ids ...string) error {
+	_, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
+		from := func(key string) redis.Cmder { return redis.NewIntCmd(ctx, appendStrings([]any{"zrem", key}, ids)...) }
+		return struct{}{}, d.withFormat1Index(ctx, from(d.format1IndexKey(user)), from(d.indexKey(user)))
+	})
+	return err
+}
+
+// entries returns the IDs in a user's index. Some of their sessions may have ended.
+func (d *db) entries(ctx context.Context, user string) ([]string, error) {
+	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
+		return d.readIndexes(ctx, user)
+	})
+}
+
+// entriesAndCutoff is like entries, but also returns a cutoff that covers all stamps so far.
+func (d *db) entriesAndCutoff(ctx context.Context, user string) (ids []string, cutoff int64, err error) {
+	type reply struct {
+		ids    []string
+		cutoff int64
+	}
+	r, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (reply, error) {
+		now, revoked := eval(ctx, nowSource, d.indexKey(user)), d.cutoffsCommand(ctx, user, fieldAll)
+		ids, err := d.readIndexes(ctx, user, now, revoked)
+		return reply{ids, parseCutoffs(revoked).next(now.Val())}, err
+	})
+	return r.ids, r.cutoff, err
+}
+
+// A revocation is a change of a user's revocation record.
+type revocation struct {
+	cutoff int64
+	except []string
+}
+
+// A target is a session that is to end if the field with the given tag still holds its user.
+type target struct{ id, tag string }
+
+// anyUser is the tag of a target that ends in any case.
+const anyUser = ""
+
+// An endResult has the IDs of the targets that existed.
+type endResult struct{ ended, spared []string }
+
+// end ends sessions of user, and writes rev unless it is nil. After an error, some may have ended.
+func (d *db) end(ctx context.Context, user string, targets []target, rev *revocation) (endResult, error) {
+	key := d.indexKey(user)
+	if len(targets) > 0 {
+		key = d.key(targets[0].id)
+	}
+	executed := make([]bool, len(targets)) // an attempt may have ended the target, so a later one finds nothing
+	return rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (result endResult, err error) {
+		cmds := make([]redis.Cmder, len(targets), len(targets)+1)
+		for i, t := range targets {
+			cmds[i] = eval(ctx, endSource, d.key(t.id), t.tag, rediscall.Secret(user))
+		}
+		if rev != nil {
+			// By then each session has been renewed or has expired, even a remembered one.
+			keep := max(maxCookieAge, d.idle) + time.Minute
+			args := appendStrings([]any{rev.cutoff, keep.Milliseconds()}, rev.except)
+			cmds = append(cmds, eval(ctx, revokeSource, d.revocationKey(user), args...))
+		}
+		err = d.Pipelined(ctx, cmds...)
+		for i, t := range targets {
+			switch n, err := cmds[i].(*redis.IntCmd).Result(); {
+			case err != nil:
+				executed[i] = executed[i] || (!rediscall.IsReply(err) && !rediscall.IsUnsent(err))
+			case n < 0:
+				result.spared = append(result.spared, t.id)
+			case n > 0 || executed[i]:
+				executed[i] = true
+				result.ended = append(result.ended, t.id)
+			}
+		}
+		return result, err
+	})
+}
