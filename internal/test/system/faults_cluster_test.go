@@ -20,7 +20,7 @@ func cluster(t *testing.T, nodeTimeout time.Duration) (*world, *redistest.Cluste
 	w := &world{}
 	w.connect = func() client {
 		return redis.NewClusterClient(&redis.ClusterOptions{
-			Addrs: c.Addrs, ClusterStateReloadInterval: 200 * time.Millisecond, ContextTimeoutEnabled: true, DialerRetries: 1,
+			Addrs: c.Addrs, ContextTimeoutEnabled: true, DialerRetries: 1,
 			ReadTimeout: patient,
 		})
 	}
@@ -38,7 +38,7 @@ const noTimeout = time.Minute // a busy machine must not make a node look dead
 
 var clusterKill = fault{
 	name:  "A cluster replaces a dead master",
-	story: "A master of a Redis Cluster dies under load, and its replica takes over. By default, go-redis reloads the layout of the cluster once a minute. Set `ClusterStateReloadInterval` to recover sooner.",
+	story: "A master of a Redis Cluster dies under load, and its replica takes over. Each failed call makes the client reload the slot map, so calls succeed again within two seconds of the election.",
 	start: func(t *testing.T) *world {
 		w, c := cluster(t, time.Second)
 		var dead *redistest.Process
@@ -57,8 +57,8 @@ var clusterKill = fault{
 }
 
 var clusterFailover = fault{
-	name:  "An operator starts a failover",
-	story: "An operator promotes a replica with `CLUSTER FAILOVER` while its master is alive. Calls can return errors for a moment.",
+	name:  "An operator runs CLUSTER FAILOVER",
+	story: "Without `FORCE` or `TAKEOVER`, the master pauses writes until its replica has caught up. Calls can return errors for a moment.",
 	start: func(t *testing.T) *world {
 		w, c := cluster(t, noTimeout)
 		w.strike = nothing

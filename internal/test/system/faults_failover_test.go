@@ -3,6 +3,7 @@ package system_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -190,4 +191,29 @@ var sentinelStale = fault{
 			},
 		},
 	},
+}
+
+// The clients connect through a proxy, so that the test decides when they learn of the new master.
+var sentinelFailover = fault{
+	name:  "An operator runs SENTINEL FAILOVER",
+	story: "Sentinel promotes a replica without pausing the master. The old master acknowledges writes until its clients have switched, and those writes are lost.",
+	start: func(t *testing.T) *world {
+		// Sentinel may not demote the old master, which it would do after some seconds.
+		old, master := redistest.Own(t, "--repl-diskless-sync-delay", "0")
+		require.NoError(t, old.Client(t).ACLSetUser(ctx, "default", "-slaveof", "-replicaof").Err())
+		_, replica := redistest.Own(t, "--replicaof", strings.Replace(master.Addr, ":", " ", 1))
+		sentinel, address := redistest.OneSentinel(t, master), old.Proxy(t)
+		s := &redistest.Sentinel{Sentinels: []*redistest.Process{sentinel}, Addrs: []string{sentinel.Addr}}
+		return &world{
+			connect: func() client {
+				return redis.NewClient(&redis.Options{Addr: address.Addr(), ContextTimeoutEnabled: true, ReadTimeout: patient})
+			},
+			strike: func(ctx context.Context) error {
+				defer sentinel.Kill()
+				return errors.Join(master.Replicated(ctx, 1), s.Failover(ctx))
+			},
+			heal: func(context.Context) error { address.To(replica.Addr); return nil },
+		}
+	},
+	cells: sentinelStale.cells,
 }

@@ -98,16 +98,20 @@ MATRIX
 
 ## In every failure
 
+These rules hold for one server, Sentinel and Cluster. [A Ring](#a-shard-of-a-ring-pauses) hides its
+failures.
+
 - **A failure is an error of its own.** It is never reported as 'ErrNotFound' or 'ErrNotAcquired'.
   'Require' and 'Middleware' respond with 503, not with 401 or 429.
 - **An unknown outcome has a name.** After 'ErrNoReply', Redis applied the change once or not at
-  all. Errors of package ratelimit say "outcome unknown".
-- **Rate limits have a policy.** 'Options.OnFailure' returns an error, allows the event or denies
-  it.
+  all. A timeout reported by a proxy counts as such.
+- **Rate limits have a failure policy.** 'Options.OnFailure' returns an error (the default), allows
+  the event ('FailOpen'), denies it ('FailClosed') or counts it in memory ('FailLocal'). With
+  'FailLocal', n processes allow about n times the limit.
 - **A lost lock is noticed.** The context of its lease ends with 'ErrLost': at the next renewal, and
-  after the TTL at the latest. The next holder has a larger fence, so a resource that rejects
-  smaller fences is safe.
-- **A failover can lose acknowledged writes.** Redis replies before it replicates.
+  after the TTL at the latest. The next holder has a larger fencing token, so a resource that
+  rejects smaller ones is safe.
+- **A failover can lose acknowledged writes.** Replication is asynchronous.
 
 ## Each failure
 
@@ -115,10 +119,10 @@ DETAILS
 
 ## Rate limits during an outage
 
-A limiter notices within a second that a server does not reply. From then on, 'OnFailure' decides
-within 100 µs, without a request to this server. Keys on other servers of a cluster are not
-affected. The limiter probes the server in the background, and uses it again within three seconds
-after it has recovered.
+A limiter notices within a second that a server does not reply, and opens its circuit breaker.
+From then on, 'OnFailure' decides within 100 µs, without a request to this server. Keys on other
+servers of a cluster are not affected. The limiter probes the server in the background, and uses it
+again within three seconds after it has recovered.
 
 | Failure | Affected keys | The error contains |
 |---|---|---|

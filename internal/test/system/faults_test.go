@@ -5,8 +5,9 @@ import "testing"
 // faults are the rows of docs/guarantees.md, in its order.
 var faults = []fault{
 	restart, readOnly, loading, outOfMemory, eviction, fullPool, storm,
-	sentinelKill, sentinelStale,
+	sentinelKill, sentinelStale, sentinelFailover,
 	clusterKill, clusterFailover, clusterMigration,
+	ringPause,
 }
 
 // A fault is a failure of Redis, and its effect on each package.
