@@ -1,11 +1,13 @@
 // Package redispatterns is the root of a module with four Redis patterns. Each is a
 // package of its own, and an application imports the ones it needs:
 //
-//   - [github.com/redispatterns/redispatterns/session] keeps users logged in.
-//   - [github.com/redispatterns/redispatterns/ratelimit] limits how often something may happen.
-//   - [github.com/redispatterns/redispatterns/ranking] keeps leaderboards.
-//   - [github.com/redispatterns/redispatterns/lock] lets one process at a time do something.
+//   - [github.com/redispatterns/redispatterns/session] provides server-side HTTP sessions.
+//   - [github.com/redispatterns/redispatterns/ratelimit] provides distributed rate limiting.
+//   - [github.com/redispatterns/redispatterns/ranking] provides leaderboards.
+//   - [github.com/redispatterns/redispatterns/lock] provides distributed locks and semaphores.
 //
-// This package has only the [Client] that all four use. Guides for common tasks are at
+// This package has the [Client] that all four use. [Connect] creates one from a URL, [Check]
+// reports unsafe settings of client and server, and [Batch] lets concurrent calls share round
+// trips. Guides for common tasks are at
 // https://github.com/redispatterns/redispatterns#documentation.
 package redispatterns

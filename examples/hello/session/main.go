@@ -20,7 +20,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	store, err := session.New[User](rdb, nil)
+	store, err := session.New[User](rdb, &session.Options{UserField: "name"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func main() {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 		}
 	})
-	http.Handle("GET /me", sessions.Require(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	http.Handle("GET /me", sessions.RequireUser(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sess, err := sessions.Get(r.Context())
 		if err != nil {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
