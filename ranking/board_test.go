@@ -71,7 +71,7 @@ func TestEmptyBoard(t *testing.T) {
 			func() { require.NoError(t, b.Clear(background)) },
 		} {
 			empty()
-			require.Empty(t, keysOf(t, c, name))
+			require.Subset(t, []string{"ranking:~epoch:{ranking:" + name + "}"}, keysOf(t, c, name))
 			n, err := b.Count(background)
 			require.NoError(t, err)
 			require.Zero(t, n)
@@ -127,6 +127,9 @@ func TestBadOptions(t *testing.T) {
 		{"game", "Options.Ties is 9, must be a rule from ByName to EarliestFirst", &ranking.Options{Ties: 9}},
 		{"game", "Options.MaxSize is -1, must not be negative", &ranking.Options{MaxSize: -1}},
 		{"game", "Options.TTL is 1µs, must be at least 1ms", &ranking.Options{TTL: time.Microsecond}},
+		{"game", "Options.Timeout is -1s, must be at least 1ms", &ranking.Options{Timeout: -time.Second}},
+		{"game", `Options.Prefix is "a:", must be empty with NoPrefix`, &ranking.Options{Prefix: "a:", NoPrefix: true}},
+		{"", "the name is empty", &ranking.Options{NoPrefix: true}},
 	} {
 		_, err := ranking.New(c, bad.name, bad.opts)
 		require.ErrorContains(t, err, bad.reason)
@@ -152,6 +155,7 @@ func TestBadArgumentsSendNothing(t *testing.T) {
 	}
 	for _, write := range writesOf(b) {
 		fails("the member is empty")(write(background, "", 1))
+		fails("the member has 65537 bytes, must have at most 65536")(write(background, tooLong, 1))
 		for _, score := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 			_, err := write(background, "alice", score)
 			require.ErrorIs(t, err, ranking.ErrInvalidScore)
@@ -168,6 +172,11 @@ func TestBadArgumentsSendNothing(t *testing.T) {
 	fails("a bound is NaN")(b.Between(background, math.NaN(), 1, 1))
 	fails("first is 0, must be at least 1")(b.Range(background, 0, 1))
 	fails("the member is empty")(nil, b.Remove(background, "a", ""))
+	fails("a bound is NaN")(b.CountBetween(background, 0, math.NaN()))
+	fails("invalid score: +Inf")(b.RankOf(background, math.Inf(1)))
+	fails("entries is nil")(nil, b.Replace(background, nil))
+	fails("deltas has 1001 members, must have at most 1000")(nil, b.IncrementMany(background, numbered(1001, third)))
+	fails("the operation has 65537 bytes, must have at most 65536")(b.IncrementOnce(background, "a", 1, tooLong))
 	fails("how is 7")(nil, b.Merge(background, 7, b))
 	fails("no boards are given")(nil, b.Merge(background, ranking.Sum))
 	fails("board 0 is nil")(nil, b.Merge(background, ranking.Sum, nil))
@@ -212,8 +221,8 @@ func TestNames(t *testing.T) {
 				require.Equal(t, m.entries(), collect(t, b))
 			}
 		}
-		for _, member := range append(redistest.Hostile(), "-inf", "nan", "(5", strings.Repeat("k", 1<<20)) {
-			if member == "" {
+		for _, member := range append(redistest.Hostile(), "-inf", "nan", "(5", strings.Repeat("k", maxLength)) {
+			if member == "" || len(member) > maxLength {
 				continue
 			}
 			b := newBoard(t, c, &opts)
@@ -283,4 +292,80 @@ func TestJSON(t *testing.T) {
 	require.Error(t, json.Unmarshal([]byte(`{"yearly": {}}`), &back))
 	_, err = json.Marshal(ranking.Period(9))
 	require.ErrorContains(t, err, "Period(9)")
+}
+
+func TestEmptyPagesAsJSON(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	for kind, opts := range kinds {
+		b := newBoard(t, c, &opts)
+		pages := [][]ranking.Entry{
+			must(b.Top(background, 5000)), must(b.Range(background, 11, 20)), must(b.Range(background, 2, 1)),
+			must(b.Between(background, 0, 1, 1)), must(b.GetMany(background)), must(b.GetMany(background, "a")),
+		}
+		require.Equal(t, "[[],[],[],[],[],[]]", string(must(json.Marshal(pages))), kind)
+	}
+}
+
+func TestRankOf(t *testing.T) {
+	t.Parallel()
+	eachKind(t, func(t *testing.T, s *redistest.Server, opts ranking.Options) {
+		opts.MaxSize = min(opts.MaxSize, 7)
+		b, bestName := newBoard(t, s.Client(t), &opts), [...]string{ranking.HighestFirst: "z", ranking.LowestFirst: "a"}[opts.Order]
+		require.Equal(t, 1, must(b.RankOf(background, 0)))
+		require.NoError(t, b.SetMany(background, numbered(7, third)))
+		for score := -0.5; score < 3; score += 0.5 {
+			require.Equal(t, modelOf(opts, players(7, third)...).put(bestName, score).Rank, must(b.RankOf(background, score)), score)
+		}
+	})
+}
+
+func TestIncrementMany(t *testing.T) {
+	t.Parallel()
+	eachKind(t, func(t *testing.T, s *redistest.Server, opts ranking.Options) {
+		b := newBoard(t, s.Client(t), &opts)
+		fill(t, b, scored{"bob", 2}, scored{"zed", math.MaxFloat64})
+		require.NoError(t, b.IncrementMany(background, map[string]float64{"ann": 5, "bob": 3}))
+		require.ErrorIs(t, b.IncrementMany(background, map[string]float64{"ann": 1, "zed": math.MaxFloat64}), ranking.ErrInvalidScore)
+		require.Equal(t, modelOf(opts, scored{"ann", 5}, scored{"bob", 5}, scored{"zed", math.MaxFloat64}).entries(), collect(t, b))
+	})
+}
+
+func TestStoredLongNames(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	require.NoError(t, c.ZAdd(background, "ranking:"+tooLong, redis.Z{Member: tooLong, Score: 1}).Err())
+	b := newBoardNamed(t, c, tooLong, nil)
+	for _, op := range operations {
+		if op.writes {
+			err := op.do(background, b)
+			require.ErrorContains(t, err, "the name has 65537 bytes", op.name)
+			require.Less(t, len(err.Error()), 400)
+		}
+	}
+	require.ErrorContains(t, failure(newWindows(t, c, tooLong, everyWindow, nil).Set(background, now, "a", 1)), "the name has")
+	require.Equal(t, standing(1, tooLong, 1, 1), must(b.Get(background, tooLong)))
+	require.NoError(t, b.Remove(background, tooLong))
+	require.Empty(t, collect(t, b))
+}
+
+func TestNoPrefix(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.OneNode(t).Client(t)
+	for kind, opts := range kinds {
+		key := "~" + redistest.ID() + "}"
+		opts.NoPrefix = true
+		require.NoError(t, cluster.ZAdd(background, key, redis.Z{Member: "alice", Score: 7}).Err())
+		b := newBoardNamed(t, cluster, key, &opts)
+		require.Equal(t, []ranking.Entry{entry(1, "alice", 7)}, collect(t, b))
+		for _, op := range operationsOf(opts) {
+			require.NoError(t, op.do(background, b), "%s, %s", kind, op.name)
+		}
+	}
+
+	// The user may touch nothing but the sorted set.
+	b := newBoardNamed(t, restricted(t, redistest.Real(t), "~scores"), "scores", &ranking.Options{NoPrefix: true})
+	fill(t, b, scored{"alice", 7})
+	require.Equal(t, standing(1, "alice", 7, 1), must(b.Get(background, "alice")))
+	require.NoError(t, b.Clear(background))
 }

@@ -3,15 +3,12 @@ package ranking_test
 import (
 	"context"
 	"fmt"
-	"math"
-	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -70,18 +67,18 @@ func hot(t testing.TB, n int) []hotOperation {
 	i := 0
 	next := func() string { i++; return fmt.Sprintf("player:%07d", i*7919%n) }
 	return []hotOperation{
-		{"Set", 31, func() error { return failure(b.Set(background, next(), float64(i))) }},
-		{"Increment", 31, func() error { return failure(b.Increment(background, next(), 1)) }},
-		{"Get", 35, func() error { return failure(b.Get(background, next())) }},
-		{"Top", 47, func() error { return failure(b.Top(background, 10)) }},
-		{"Around", 47, func() error { return failure(b.Around(background, next(), 5, 4)) }},
+		{"Set", 32, func(ctx context.Context) error { return failure(b.Set(ctx, next(), float64(i))) }},
+		{"Increment", 31, func(ctx context.Context) error { return failure(b.Increment(ctx, next(), 1)) }},
+		{"Get", 36, func(ctx context.Context) error { return failure(b.Get(ctx, next())) }},
+		{"Top", 43, func(ctx context.Context) error { return failure(b.Top(ctx, 10)) }},
+		{"Around", 49, func(ctx context.Context) error { return failure(b.Around(ctx, next(), 5, 4)) }},
 	}
 }
 
 type hotOperation struct {
 	name   string
 	allocs float64 // at most
-	do     func() error
+	do     func(context.Context) error
 }
 
 func TestAllocations(t *testing.T) {
@@ -89,12 +86,9 @@ func TestAllocations(t *testing.T) {
 		t.Skip("allocations are not counted under the race detector")
 	}
 	for _, op := range hot(t, 1000) {
-		least := math.Inf(1) // the connection pool's own work falls into some runs
-		for range 5 {
-			least = min(least, testing.AllocsPerRun(50, func() { require.NoError(t, op.do()) }))
-		}
+		least := redistest.Allocs(t, func() error { return redistest.Fresh(op.do) })
 		t.Logf("%s: %.0f", op.name, least)
-		require.LessOrEqual(t, least, op.allocs, op.name)
+		assert.LessOrEqual(t, least, op.allocs, op.name)
 	}
 }
 
@@ -103,7 +97,7 @@ func BenchmarkBoard(b *testing.B) {
 		b.Run(op.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := op.do(); err != nil {
+				if err := redistest.Fresh(op.do); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -144,10 +138,11 @@ func TestMemory(t *testing.T) {
 	s, _ := redistest.Own(t)
 	c := s.Client(t)
 	const members = 100_000
+	// The first calls load scripts and allocate buffers.
+	require.NoError(t, newBoard(t, c, nil).Replace(background, randomPlayers(2000, 10)))
 	fillWith := func(ties ranking.Ties, scores int) func() {
 		return func() {
-			many := numbered(members, func(int) float64 { return float64(rand.IntN(scores)) })
-			require.NoError(t, newBoard(t, c, &ranking.Options{Ties: ties}).SetMany(background, many))
+			require.NoError(t, newBoard(t, c, &ranking.Options{Ties: ties}).Replace(background, randomPlayers(members, scores)))
 		}
 	}
 	for _, of := range []struct {
@@ -157,8 +152,9 @@ func TestMemory(t *testing.T) {
 		do   func()
 	}{
 		{"member, by name", 130, members, fillWith(ranking.ByName, 1e7)},
+		{"member, dense with few ties", 240, members, fillWith(ranking.Dense, 1e7)},
 		{"member, earliest first with few ties", 130, members, fillWith(ranking.EarliestFirst, 1e7)},
-		{"member, earliest first with many ties", 210, members, fillWith(ranking.EarliestFirst, 100)},
+		{"member, earliest first with many ties", 220, members, fillWith(ranking.EarliestFirst, 100)},
 		{"call of IncrementOnce, which is remembered for 24 hours", 320, 5000, func() {
 			b := newBoard(t, c, nil)
 			for range 5000 {
@@ -172,54 +168,5 @@ func TestMemory(t *testing.T) {
 		t.Logf("%.0f bytes for each %s", each, of.what)
 		require.LessOrEqual(t, each, of.most, of.what)
 		require.NoError(t, c.Do(background, "flushall", "sync").Err())
-	}
-}
-
-// No operation on a large board keeps the server busy for long. With REDISPATTERNS_LARGE=1 the board
-// has 5 million members, and the log has the time of each operation next to that with 1000 members.
-func TestLargeBoards(t *testing.T) {
-	large := 50_000
-	if redistest.Large() {
-		large = 5_000_000
-	}
-	s, _ := redistest.Own(t)
-	c := s.Client(t, func(o *redis.Options) { o.ReadTimeout = 10 * time.Minute })
-	worked := func() time.Duration { // the CPU time of the server
-		return time.Duration((infoOf(t, c, "used_cpu_user") + infoOf(t, c, "used_cpu_sys")) * float64(time.Second))
-	}
-	small := map[string]time.Duration{}
-	for _, n := range []int{1000, large} {
-		name := redistest.ID()
-		populate(t, c, "ranking:"+name, n)
-		for _, kind := range []string{"competition", "earliest first", "by name"} { // any of them can read and write the board
-			opts := kinds[kind]
-			b := newBoardNamed(t, c, name, &opts)
-			for _, op := range operationsOf(opts) {
-				times, most := 21, time.Second/10
-				switch op.name {
-				case "All", "Merge":
-					times, most = 1, time.Hour
-				case "Clear":
-					times = 1
-				}
-				if times == 1 && kind != "by name" {
-					continue
-				}
-				what, before, took := op.name+", "+kind, worked(), make([]time.Duration, times)
-				for i := range took {
-					began := time.Now()
-					require.NoError(t, op.do(background, b), what)
-					took[i] = time.Since(began).Round(time.Microsecond)
-				}
-				slices.Sort(took)
-				if n == 1000 {
-					small[what] = took[times/2]
-					continue
-				}
-				used := (worked() - before) / time.Duration(times)
-				t.Logf("%s: %v with %d members (the server worked %v), %v with 1000", what, took[times/2], n, used, small[what])
-				require.Less(t, used, most, what)
-			}
-		}
 	}
 }

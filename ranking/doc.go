@@ -1,4 +1,5 @@
-// Package ranking keeps leaderboards. Every write returns the member's new rank.
+// Package ranking provides leaderboards on Redis sorted sets. Writing a score is one atomic round trip
+// that returns the member's new rank.
 //
 //	board, err := ranking.New(client, "game", nil)
 //	...
@@ -9,8 +10,12 @@
 //		fmt.Printf("you climbed %d places\n", places)
 //	}
 //
-// A leaderboard is a Redis sorted set. Ranks begin with 1. [NewWindows] keeps boards per day, week
-// or month as well as one of all time.
+// Ranks begin with 1, and [Ties] selects ordinal, competition or dense ranking. [NewWindows] keeps
+// hourly, daily, weekly, monthly and all-time boards. [Leaderboard.IncrementOnce] takes an idempotency
+// key, for events that may be delivered twice.
+//
+// Calls on up to 1000 members are atomic. Larger ones, such as [Leaderboard.Replace] and
+// [Leaderboard.Merge], work in chunks so that they do not block Redis, and stop when their context is done.
 //
 // Scores are float64. Sums of fractions drift (0.1 + 0.2 is not 0.3), so count in whole numbers,
 // such as cents. They are exact up to 2^53.

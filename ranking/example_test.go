@@ -11,6 +11,7 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
@@ -24,7 +25,7 @@ var addr = func() string {
 }()
 
 // newExample returns a board with some players.
-func newExample(ctx context.Context, client *redis.Client, name string, opts *ranking.Options) *ranking.Leaderboard {
+func newExample(ctx context.Context, client redispatterns.Client, name string, opts *ranking.Options) *ranking.Leaderboard {
 	board, err := ranking.New(client, name, opts)
 	if err != nil {
 		log.Fatal(err)
@@ -44,7 +45,10 @@ func printEntries(entries []ranking.Entry) {
 
 func ExampleNew() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board, err := ranking.New(client, "game", nil)
 	if err != nil {
@@ -65,7 +69,10 @@ func ExampleNew() {
 // The board keeps only the best thousand.
 func ExampleOptions() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board, err := ranking.New(client, "tournament", &ranking.Options{Ties: ranking.EarliestFirst, MaxSize: 1000})
 	if err != nil {
@@ -89,7 +96,10 @@ func ExampleOptions() {
 
 func ExampleUpdate_Climbed() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "climb", nil)
 	update, err := board.Increment(ctx, "dave", 60)
@@ -108,7 +118,10 @@ func ExampleUpdate_Climbed() {
 // The best result counts: the longest jump and the fastest lap.
 func ExampleLeaderboard_SetBest() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	jumps, err := ranking.New(client, "jumps", &ranking.Options{Order: ranking.HighestFirst}) // the default
 	if err != nil {
@@ -138,7 +151,10 @@ func ExampleLeaderboard_SetBest() {
 // An event that is delivered twice counts once.
 func ExampleLeaderboard_IncrementOnce() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board, err := ranking.New(client, "orders", nil)
 	if err != nil {
@@ -158,7 +174,10 @@ func ExampleLeaderboard_IncrementOnce() {
 
 func ExampleLeaderboard_SetMany() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board, err := ranking.New(client, "exam", nil)
 	if err != nil {
@@ -179,7 +198,10 @@ func ExampleLeaderboard_SetMany() {
 
 func ExampleLeaderboard_Get() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "get", &ranking.Options{Ties: ranking.Competition})
 	standing, err := board.Get(ctx, "dave")
@@ -197,7 +219,10 @@ func ExampleLeaderboard_Get() {
 // Friends are ranked among all players, and listed best first.
 func ExampleLeaderboard_GetMany_friends() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "friends", nil)
 	friends, err := board.GetMany(ctx, "dave", "alice", "somebody who has not played")
@@ -214,7 +239,10 @@ func ExampleLeaderboard_GetMany_friends() {
 // them all.
 func ExampleLeaderboard_Top_profiles() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "profiles", nil)
 	client.HSet(ctx, "user:alice", "name", "Alice A.", "avatar", "cat.png")
@@ -251,7 +279,10 @@ func ExampleLeaderboard_Top_profiles() {
 
 func ExampleLeaderboard_Range() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "pages", &ranking.Options{Ties: ranking.Competition})
 	const page, size = 2, 2 // the second page
@@ -267,7 +298,10 @@ func ExampleLeaderboard_Range() {
 
 func ExampleLeaderboard_Around() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "neighbors", nil)
 	entries, err := board.Around(ctx, "dave", 1, 1)
@@ -285,7 +319,10 @@ func ExampleLeaderboard_Around() {
 // although scores change.
 func ExampleLeaderboard_Between_endlessList() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "endless", nil)
 	shown := map[string]bool{} // the client of a web page sends these with its request
@@ -317,7 +354,10 @@ func ExampleLeaderboard_Between_endlessList() {
 
 func ExampleLeaderboard_Remove() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "guests", nil)
 	if err := board.Remove(ctx, "dave", "erin", "nobody"); err != nil {
@@ -334,7 +374,10 @@ func ExampleLeaderboard_Remove() {
 // A season is a board with a name of its own. The last one can be read for as long as it is kept.
 func ExampleLeaderboard_Merge_seasons() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	autumn, winter := newExample(ctx, client, "season:autumn", nil), newExample(ctx, client, "season:winter", nil)
 	year, err := ranking.New(client, "year", nil)
@@ -358,7 +401,10 @@ func ExampleLeaderboard_Merge_seasons() {
 // The sum, the worst and the best of a player's scores in two rounds.
 func ExampleAggregate() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	first, second := newExample(ctx, client, "round:1", nil), newExample(ctx, client, "round:2", nil)
 	if _, err := second.Set(ctx, "erin", 95); err != nil {
@@ -386,7 +432,10 @@ func ExampleAggregate() {
 
 func ExampleLeaderboard_All() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board := newExample(ctx, client, "export", &ranking.Options{Ties: ranking.Dense})
 	for e, err := range board.All(ctx) {
@@ -406,7 +455,10 @@ func ExampleLeaderboard_All() {
 func ExampleLeaderboard_Watch() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	board, err := ranking.New(client, "live", nil)
 	if err != nil {
@@ -433,7 +485,10 @@ func ExampleLeaderboard_Watch() {
 // One call counts for the day, the week and all time.
 func ExampleNewWindows() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	tokyo := time.FixedZone("JST", 9*60*60)
 	scores, err := ranking.NewWindows(client, "score", []ranking.Window{
@@ -472,7 +527,10 @@ func ExampleNewWindows() {
 // Phones send their scores when they are online again. They count for the time of the game.
 func ExampleWindow() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	scores, err := ranking.NewWindows(client, "quiz", []ranking.Window{
 		{Period: ranking.Hourly, Late: 3 * time.Hour},
@@ -494,7 +552,10 @@ func ExampleWindow() {
 // minute after its end.
 func ExampleWindows_BoardBefore_weeklyPrizes() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	scores, err := ranking.NewWindows(client, "contest", []ranking.Window{{Period: ranking.Weekly}}, nil)
 	if err != nil {
@@ -517,7 +578,10 @@ func ExampleWindows_BoardBefore_weeklyPrizes() {
 // A cheater disappears from all windows, also from those that have ended and are still kept.
 func ExampleWindows_Remove_cheater() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+	client, err := redispatterns.Connect(ctx, addr)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 	scores, err := ranking.NewWindows(client, "fair", []ranking.Window{{Period: ranking.Daily}, {Period: ranking.AllTime}}, nil)
 	if err != nil {

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,7 +27,9 @@ var lost = map[string]func(p *redistest.Proxy, n int, names ...string){
 	"closed":  (*redistest.Proxy).CloseAfter,
 }
 
-// Increment and Merge return ErrNoReply. Everything else is repeated.
+var sentOnce = []string{"Increment", "IncrementMany", "Merge"}
+
+// What is sent once returns ErrNoReply. Everything else is repeated.
 func TestLostReplies(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, s *redistest.Server, opts ranking.Options) {
@@ -38,12 +43,12 @@ func TestLostReplies(t *testing.T) {
 				lose(p, 1)
 				err := op.do(background, b)
 				require.Equal(t, 1, p.Hits(), "%s, %s", op.name, how)
-				if op.name == "Increment" || op.name == "Merge" {
+				if slices.Contains(sentOnce, op.name) {
 					require.ErrorIs(t, err, ranking.ErrNoReply)
 				} else {
 					require.NoError(t, err, "%s, %s", op.name, how)
 				}
-				if op.name == "Increment" || op.name == "IncrementOnce" {
+				if strings.HasPrefix(op.name, "Increment") {
 					redistest.Eventually(t, func() bool {
 						got, _ := direct.Get(background, "alice")
 						return got.Score == 11
@@ -78,7 +83,7 @@ func (c hangingConn) Write(p []byte) (int, error) {
 }
 
 // hangingBoard returns a board where "alice" has a score. Its server hangs after that.
-func hangingBoard(t *testing.T, s *redistest.Server, endsCalls bool) *ranking.Leaderboard {
+func hangingBoard(t *testing.T, s *redistest.Server, endsCalls bool, opts *ranking.Options) *ranking.Leaderboard {
 	t.Helper()
 	var hangs atomic.Bool
 	dial := s.Options().Dialer
@@ -88,7 +93,7 @@ func hangingBoard(t *testing.T, s *redistest.Server, endsCalls bool) *ranking.Le
 			conn, err := dial(ctx, network, addr)
 			return hangingConn{conn, &hangs}, err
 		}
-	}), nil)
+	}), opts)
 	fill(t, b, scored{"alice", 1})
 	hangs.Store(true)
 	return b
@@ -101,21 +106,21 @@ func TestRedisHangs(t *testing.T) {
 		for _, op := range operations {
 			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 				about := fmt.Sprintf("%s, ContextTimeoutEnabled %v", op.name, endsCalls)
-				b := hangingBoard(t, s, endsCalls)
+				b := hangingBoard(t, s, endsCalls, nil)
 				ctx, cancel := context.WithTimeout(background, 100*time.Millisecond)
 				defer cancel()
 				err := op.do(ctx, b)
 				requireBroken(t, err, about)
 				require.ErrorIs(t, err, context.DeadlineExceeded, about)
-				mayBeWritten := op.name == "Increment" || op.name == "Merge"
+				mayBeWritten := slices.Contains(sentOnce, op.name) || op.name == "Replace"
 				require.Equal(t, mayBeWritten, errors.Is(err, ranking.ErrNoReply), about)
 
-				began := time.Now()
-				err = op.do(background, hangingBoard(t, s, endsCalls)) // without a deadline
-				requireBroken(t, err, about)
-				require.NotErrorIs(t, err, context.DeadlineExceeded, "the caller's context is not done: %s", about)
-				if op.name != "Merge" { // it may take longer
-					require.InDelta(t, 5, time.Since(began).Seconds(), 0.1, about)
+				for timeout, seconds := range map[time.Duration]float64{0: 5, 2 * time.Second: 2} {
+					began := time.Now()
+					err = op.do(background, hangingBoard(t, s, endsCalls, &ranking.Options{Timeout: timeout})) // without a deadline
+					requireBroken(t, err, about)
+					require.NotErrorIs(t, err, context.DeadlineExceeded, "the caller's context is not done: %s", about)
+					require.InDelta(t, seconds, time.Since(began).Seconds(), 0.1, about)
 				}
 			})
 		}
@@ -170,4 +175,36 @@ func TestSentinelWithoutMaster(t *testing.T) {
 			require.NotErrorIs(t, err, ranking.ErrNotFound, "%s, %s", name, kind)
 		}
 	}
+}
+
+func TestErrorsNameThePackageOnce(t *testing.T) {
+	t.Parallel()
+	b := newBoardNamed(t, redistest.Mini(t).Client(t), "game", nil)
+	require.EqualError(t, failure(b.Get(background, "ann")), `ranking: get "ranking:game": member not found`)
+	require.EqualError(t, b.SetMany(background, map[string]float64{"ann": math.NaN()}),
+		`ranking: set many "ranking:game": invalid score: NaN (member "ann")`)
+}
+
+// A board without companions works while its slot migrates, and a mismatch is still no wrong answer.
+func TestMigratingSlot(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.OwnCluster(t, 3, time.Minute)
+	c := cluster.Client(t)
+	plain, dense := newBoardNamed(t, c, "{a}plain", nil), newBoardNamed(t, c, "{a}dense", &ranking.Options{Ties: ranking.Dense})
+	fill(t, plain, scored{"alice", 1})
+	fill(t, dense, scored{"alice", 1})
+	require.NoError(t, failure(plain.IncrementOnce(background, "alice", 1, "op")))
+	fill(t, newBoardNamed(t, c, "{a}race", &ranking.Options{Ties: ranking.EarliestFirst}), scored{"ann", 5}, scored{"bob", 5})
+	move := must(cluster.Migrate(background, "{a}"))
+	for _, op := range operations {
+		if !slices.Contains([]string{"IncrementOnce", "Merge", "Replace"}, op.name) { // they create keys
+			require.NoError(t, op.do(background, plain), op.name)
+			require.NoError(t, op.do(background, dense), op.name)
+		}
+	}
+	require.ErrorIs(t, failure(newBoardNamed(t, c, "{a}race", nil).Increment(background, "bob", 1)), ranking.ErrMismatch)
+	must(move.MoveKeys(background))
+	require.NoError(t, move.Finish(background))
+	require.NoError(t, failure(plain.IncrementOnce(background, "alice", 7, "op")))
+	require.Equal(t, []ranking.Entry{entry(1, "alice", 7)}, collect(t, plain), "the last operation was Clear")
 }

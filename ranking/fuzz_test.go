@@ -12,8 +12,8 @@ import (
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
-// Any member and operation except empty ones is stored byte for byte, and any finite score bit for
-// bit.
+// Any member and operation from 1 byte to 64 KiB is stored byte for byte, and any finite score bit
+// for bit.
 func FuzzMember(f *testing.F) {
 	for _, text := range redistest.Hostile() {
 		f.Add(text, "op", 1500.0)
@@ -34,7 +34,7 @@ func FuzzMember(f *testing.F) {
 			require.NoError(t, b.Clear(background))
 			u, err := b.Set(background, member, score)
 			switch {
-			case member == "":
+			case member == "" || len(member) > maxLength:
 				require.Error(t, err)
 				return
 			case math.IsNaN(score) || math.IsInf(score, 0):
@@ -52,7 +52,7 @@ func FuzzMember(f *testing.F) {
 			require.Equal(t, []ranking.Entry{want.Entry}, around)
 			for range 2 {
 				_, err = b.IncrementOnce(background, member, 0, operation)
-				require.Equal(t, operation == "", err != nil, "%v", err)
+				require.Equal(t, operation == "" || len(operation) > maxLength, err != nil, "%v", err)
 			}
 			_, err = b.Get(background, member+"'s friend")
 			require.ErrorIs(t, err, ranking.ErrNotFound)

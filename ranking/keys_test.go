@@ -23,9 +23,10 @@ func everyKey(t *testing.T, c *redis.Client, name string, ties ranking.Ties) []s
 		require.NoError(t, failure(w.IncrementOnce(background, now, member, 1, "op")))
 		require.NoError(t, failure(w.Board(ranking.AllTime).IncrementOnce(background, member, 1, "op")))
 	}
+	require.NoError(t, w.BoardBefore(ranking.Daily, now).Clear(background))
 	keys, err := c.Keys(background, "*").Result()
 	require.NoError(t, err)
-	require.Len(t, keys, 14, "five boards, their companions, and four operations")
+	require.Len(t, keys, 16, "five boards, their companions, the index, an epoch and four operations")
 	require.NoError(t, c.FlushDB(background).Err())
 	return keys
 }
@@ -35,6 +36,7 @@ func TestKeysShareASlot(t *testing.T) {
 	t.Parallel()
 	c := redistest.Mini(t).Client(t, func(o *redis.Options) { o.ReadTimeout = time.Minute }) // for the longest names
 	for _, name := range append(redistest.Hostile(), "{cup}:saturday", "{cup}:saturday:2026-08-09") {
+		name = name[:min(len(name), maxLength)]
 		_, err := ranking.New(c, name, nil)
 		if name == "" || name[0] == '~' {
 			require.Error(t, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
 // An Entry is a row of a leaderboard.
@@ -49,7 +50,7 @@ type Leaderboard struct {
 }
 
 // New returns the Leaderboard with the given name, which must not be empty. It does not contact
-// Redis.
+// Redis. A board whose name is longer than 64 KiB can be read and cleared, but refuses scores.
 func New(client redispatterns.Client, name string, opts *Options) (*Leaderboard, error) {
 	s, err := newStore(client, name, opts)
 	if err != nil {
@@ -62,4 +63,12 @@ func New(client redispatterns.Client, name string, opts *Options) (*Leaderboard,
 func (s *store) leaderboard() *Leaderboard {
 	only := s.board("", "")
 	return &Leaderboard{s, func(context.Context) (*board, error) { return only, nil }, only.key}
+}
+
+// locateForWrite is locate for a call that writes scores.
+func (b *Leaderboard) locateForWrite(ctx context.Context) (*board, error) {
+	if err := check.Text("name", b.name); err != nil {
+		return nil, err
+	}
+	return b.locate(ctx)
 }

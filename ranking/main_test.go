@@ -3,8 +3,11 @@ package ranking_test
 import (
 	"context"
 	"flag"
+	"fmt"
+	"iter"
 	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +29,10 @@ func TestMain(m *testing.M) {
 }
 
 var background = context.Background()
+
+const maxLength = 64 << 10
+
+var tooLong = strings.Repeat("x", maxLength+1)
 
 // newBoard returns a board with a name that no other test uses.
 func newBoard(t testing.TB, c redispatterns.Client, opts *ranking.Options) *ranking.Leaderboard {
@@ -134,6 +141,14 @@ var operations = []operation{
 	{"SetMany", true, func(ctx context.Context, b *ranking.Leaderboard) error {
 		return b.SetMany(ctx, map[string]float64{"alice": 5, "bob": 6})
 	}},
+	{"IncrementMany", true, func(ctx context.Context, b *ranking.Leaderboard) error {
+		return b.IncrementMany(ctx, map[string]float64{"alice": 1, "bob": 1})
+	}},
+	{"Replace", true, func(ctx context.Context, b *ranking.Leaderboard) error {
+		return b.Replace(ctx, entriesOf(scored{"alice", 5}, scored{"bob", 5}))
+	}},
+	{"RankOf", false, func(ctx context.Context, b *ranking.Leaderboard) error { return failure(b.RankOf(ctx, 1)) }},
+	{"CountBetween", false, func(ctx context.Context, b *ranking.Leaderboard) error { return failure(b.CountBetween(ctx, 0, 9)) }},
 	{"Get", false, func(ctx context.Context, b *ranking.Leaderboard) error { return failure(b.Get(ctx, "alice")) }},
 	{"GetMany", false, func(ctx context.Context, b *ranking.Leaderboard) error { return failure(b.GetMany(ctx, "alice", "x")) }},
 	{"Top", false, func(ctx context.Context, b *ranking.Leaderboard) error { return failure(b.Top(ctx, 10)) }},
@@ -167,3 +182,82 @@ func operationsOf(opts ranking.Options) []operation {
 	}
 	return all
 }
+
+// must returns the result of a call that is expected to succeed.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// entriesOf returns an argument for Replace.
+func entriesOf(scores ...scored) iter.Seq2[ranking.Entry, error] {
+	return func(yield func(ranking.Entry, error) bool) {
+		for _, s := range scores {
+			if !yield(entry(0, s.member, s.score), nil) {
+				return
+			}
+		}
+	}
+}
+
+// third is a score for numbered: three members share each.
+func third(i int) float64 { return float64(i / 3) }
+
+// players returns the members of numbered, in the order of their names.
+func players(n int, score func(i int) float64) []scored {
+	all := make([]scored, n)
+	for i := range all {
+		all[i] = scored{fmt.Sprintf("m%05d", i), score(i)}
+	}
+	return all
+}
+
+// modelOf returns a model in which scores were set in the given order.
+func modelOf(opts ranking.Options, scores ...scored) *model {
+	m := newModel(&opts)
+	for _, s := range scores {
+		m.store(s.member, s.score)
+	}
+	return m
+}
+
+// afterTrip is a hook that is called after each round trip of this package, except for NOSCRIPT.
+type afterTrip func(first redis.Cmder)
+
+func (afterTrip) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (f afterTrip) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error { return f.after(cmd, next(ctx, cmd)) }
+}
+
+func (f afterTrip) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error { return f.after(cmds[0], next(ctx, cmds)) }
+}
+
+func (f afterTrip) after(cmd redis.Cmder, err error) error {
+	if (strings.HasPrefix(cmd.Name(), "eval") || cmd.Name()[0] == 'z') && !redis.HasErrorPrefix(err, "NOSCRIPT") {
+		f(cmd)
+	}
+	return err
+}
+
+// interrupted returns a client that calls between after each round trip. These count from 1.
+func interrupted(t testing.TB, s *redistest.Server, between func(trip int)) *redis.Client {
+	c, trips := s.Client(t, redistest.ObeyContext), 0
+	c.AddHook(afterTrip(func(redis.Cmder) { trips++; between(trips) }))
+	return c
+}
+
+// restricted returns a client whose user may run all commands, except as the rules say.
+func restricted(t testing.TB, s *redistest.Server, rules ...any) *redis.Client {
+	t.Helper()
+	s.OnlyOurs(t)
+	user := redistest.ID()
+	require.NoError(t, s.Client(t).Do(background, append([]any{"acl", "setuser", user, "on", ">" + user, "+@all"}, rules...)...).Err())
+	return s.Client(t, func(o *redis.Options) { o.Username, o.Password = user, user })
+}
+
+// oldACL denies the commands that the ACL of the previous release lacks.
+var oldACL = []any{"~ranking:*", "-persist", "-pttl", "-hrandfield", "-zscan", "-zmscore"}

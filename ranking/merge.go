@@ -1,9 +1,15 @@
 package ranking
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
@@ -20,12 +26,28 @@ const (
 	Max
 )
 
+const (
+	// mergeTimeout limits a large merge that has to be one script, unless Options.Timeout is longer.
+	mergeTimeout = 10 * time.Minute
+
+	// maxLookups is about how many scores one step of a large merge reads.
+	maxLookups = 5 * maxBatch
+)
+
 // Merge replaces the content of b with that of other boards. A member that is on several of them
-// gets the sum, minimum or maximum of its scores. All boards must be in the database of b. On a Redis
-// Cluster, they must share a hash tag, as the boards of one Windows do.
+// gets the sum, minimum or maximum of its scores. Readers of b see the old board or the new one, and
+// an error other than ErrNoReply leaves b as it was.
 //
-// Merge is for batch jobs: it blocks Redis while it reads all members, about a second for 100,000.
-// The client needs a longer ReadTimeout than that. Boards with EarliestFirst cannot be merged.
+// All boards must be in the database of b, and windows must still be kept. On a Redis Cluster, the
+// boards must share a hash tag, as those of one Windows do. Boards with EarliestFirst cannot be merged.
+//
+// Sources with up to 2000 members in total are merged atomically. Larger ones are merged in chunks and
+// swapped in as by Replace. Each member's scores are then read at one moment during the call: nobody
+// counts twice, and only a member that enters or leaves a source meanwhile can be missing.
+//
+// There are two exceptions, in which a merge of any size is one script that blocks Redis for seconds per
+// million members: if b is itself a source, and if the ACL denies ZSCAN, ZMSCORE or PERSIST. The client
+// then needs a ReadTimeout that is long enough.
 func (b *Leaderboard) Merge(ctx context.Context, how Aggregate, boards ...*Leaderboard) error {
 	return b.wrap("merge", b.merge(ctx, how, boards))
 }
@@ -39,39 +61,143 @@ func (b *Leaderboard) merge(ctx context.Context, how Aggregate, boards []*Leader
 	case b.options.Ties == EarliestFirst:
 		return errEarliestFirst
 	}
-	to, err := b.locate(ctx)
+	target, err := b.locateForWrite(ctx)
 	if err != nil {
 		return err
 	}
-	keys := append(script.Keys{}, to.keys...)
-	keys = append(keys, b.keyOf(to.kind+"union")+to.label)
-	for i, from := range boards {
-		if from == nil {
-			return fmt.Errorf("board %d is nil", i)
-		}
-		if from.options.Ties == EarliestFirst {
-			return errEarliestFirst
-		}
-		at, err := from.locate(ctx)
-		if err != nil {
-			return err
-		}
-		if !sameServer(b.client.Redis, at.key, to.key) && !refusesMissingKeys(b.client.Redis) {
-			return fmt.Errorf("%q and %q may be on different servers: give their names the same {tag}", to.key, at.key)
-		}
-		keys = append(keys, at.key)
-	}
-	patient, err := rediscall.NewClient(b.client.Redis, mergeTimeout)
+	sources, err := b.sources(ctx, target, boards)
 	if err != nil {
 		return err
 	}
 	aggregate := [...]string{Sum: "SUM", Min: "MIN", Max: "MAX"}[how]
-	isOpen, err := mergeScript.Int(ctx, patient, keys,
-		b.order, b.ties, aggregate, b.size, b.ttl, to.opens, to.closes, to.expires)
-	if err == nil && isOpen == 0 {
-		err = ErrWindowClosed
+	_, err = restarting(func() (struct{}, error) {
+		st := b.newStage(target)
+		defer st.close(ctx)
+		return struct{}{}, b.explain(st.merge(ctx, aggregate, sources))
+	})
+	return err
+}
+
+// A source is a board that is merged.
+type source struct {
+	*board
+	index   any // of its Windows
+	members int // when a large merge began
+	version string
+}
+
+// sources locates boards, and checks that a script on the target can read them.
+func (b *Leaderboard) sources(ctx context.Context, target *board, boards []*Leaderboard) ([]source, error) {
+	sources, verified := make([]source, len(boards)), []*store{b.store}
+	for i, from := range boards {
+		if from == nil {
+			return nil, fmt.Errorf("board %d is nil", i)
+		}
+		if from.options.Ties == EarliestFirst {
+			return nil, errEarliestFirst
+		}
+		at, err := from.locate(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if !sameServer(b.client.Redis, at.key, target.key) && !refusesMissingKeys(b.client.Redis) {
+			return nil, fmt.Errorf("%q and %q may be on different servers: give their names the same {tag}", target.key, at.key)
+		}
+		if !slices.ContainsFunc(verified, from.sharesClient) {
+			if err := b.checkDatabase(ctx, from.store, at); err != nil {
+				return nil, err
+			}
+			verified = append(verified, from.store)
+		}
+		sources[i] = source{board: at, index: from.index}
 	}
-	return noReply(err)
+	return sources, nil
+}
+
+func (s *store) sharesClient(other *store) bool {
+	return s == other || (reflect.ValueOf(s.client.Redis).Comparable() && s.client.Redis == other.client.Redis)
+}
+
+// checkDatabase returns an error unless the client of a source sees a key that s creates beside it.
+// Addresses cannot tell: a server can have several, and all Sentinel clients report the same.
+func (s *store) checkDatabase(ctx context.Context, other *store, at *board) error {
+	keys := script.Keys{at.key, other.keyOf("staged") + ":" + rand.Text()}
+	if _, err := scratchScript.Int(ctx, s.client, keys, s.order, s.ties, "create"); err != nil {
+		return err
+	}
+	defer s.discard(ctx, keys)
+	seen, err := scratchScript.Int(ctx, other.client, keys, s.order, s.ties, "count")
+	if err == nil && seen == 0 {
+		return fmt.Errorf("%q is in another database or on another server: copy it with Replace", at.key)
+	}
+	return err
+}
+
+// merge tries one script, which declines if the sources are large.
+func (st *stage) merge(ctx context.Context, aggregate string, sources []source) error {
+	reply, err := st.union(ctx, st.client, aggregate, sources, false)
+	if err != nil || reply[0] == "done" {
+		return err
+	}
+	// In chunks, writes to a target that is also a source would be lost.
+	if reply[0] == "denied" || slices.ContainsFunc(sources, func(s source) bool { return s.key == st.target.key }) {
+		patient, err := rediscall.NewClient(st.client.Redis, max(mergeTimeout, st.options.Timeout))
+		if err == nil {
+			_, err = st.union(ctx, patient, aggregate, sources, true)
+		}
+		return err
+	}
+	if len(reply) != 1+2*len(sources) {
+		return badReply(reply)
+	}
+	var filled []source
+	for i, s := range sources {
+		if s.members, err = strconv.Atoi(reply[1+2*i]); err != nil {
+			return err
+		}
+		if s.version = reply[2+2*i]; s.members > 0 {
+			filled = append(filled, s)
+		}
+	}
+	// ZUNIONSTORE adds in this order too, so that sums of fractions round alike.
+	slices.SortStableFunc(filled, func(x, y source) int { return cmp.Compare(x.members, y.members) })
+	if err := st.gather(ctx, aggregate, filled); err != nil {
+		return err
+	}
+	return st.commit(ctx, nil)
+}
+
+// union runs merge.lua.
+func (st *stage) union(
+	ctx context.Context, client *rediscall.Client, aggregate string, sources []source, anySize bool,
+) ([]string, error) {
+	keys, args := script.Keys{}, []any{aggregate, anySize}
+	for _, s := range sources {
+		keys = append(append(keys, s.readKeys...), s.index)
+		args = append(args, s.indexName(), s.expires)
+	}
+	reply, err := st.send(ctx, client, mergeScript, keys, args)
+	return reply, noReply(err)
+}
+
+// gather scans one source after the other into the stage.
+func (st *stage) gather(ctx context.Context, aggregate string, sources []source) error {
+	var keys script.Keys
+	var versions []any
+	for _, s := range sources {
+		keys, versions = append(keys, s.readKeys...), append(versions, s.version)
+	}
+	count := min(maxBatch, max(10, maxLookups/len(sources)))
+	for i := range sources {
+		for cursor, isFirst := "0", true; isFirst || cursor != "0"; isFirst = false {
+			var err error
+			cursor, err = st.fill(ctx, gatherScript, keys, append([]any{aggregate, i + 1, cursor, count}, versions...))
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 var errEarliestFirst = errors.New("boards with EarliestFirst cannot be merged")

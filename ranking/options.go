@@ -7,8 +7,10 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
-// Options configure a Leaderboard. The zero value of each field selects its default. All programs
-// that write to a board must use the same options.
+// Options configure a Leaderboard. The zero value of each field selects its default.
+//
+// A board that was written with another Order or other Ties gives the right answer for these options,
+// or [ErrMismatch].
 type Options struct {
 	// Prefix precedes every Redis key. The default is "ranking:".
 	Prefix string
@@ -25,7 +27,16 @@ type Options struct {
 
 	// TTL deletes the board if no score is written for this long. The default is never.
 	TTL time.Duration
+
+	// NoPrefix makes the name the whole key, to open an existing sorted set. Prefix must be empty.
+	// Companion keys and windows still begin with "ranking:".
+	NoPrefix bool
+
+	// Timeout limits each round trip, including its retries. The default is 5 seconds.
+	Timeout time.Duration
 }
+
+const defaultTimeout = 5 * time.Second
 
 // An Order tells which score is the best.
 type Order uint8
@@ -52,6 +63,12 @@ func (o *Options) resolve(name string) (Options, error) {
 	if o != nil {
 		opts = *o
 	}
+	if opts.NoPrefix && opts.Prefix != "" {
+		return opts, fmt.Errorf("Options.Prefix is %q, must be empty with NoPrefix", opts.Prefix)
+	}
+	if opts.Timeout == 0 {
+		opts.Timeout = defaultTimeout
+	}
 	if opts.Prefix == "" {
 		opts.Prefix = "ranking:"
 	}
@@ -64,6 +81,10 @@ func (o *Options) resolve(name string) (Options, error) {
 		return opts, fmt.Errorf("Options.MaxSize is %d, must not be negative", opts.MaxSize)
 	case opts.TTL != 0 && opts.TTL < time.Millisecond:
 		return opts, fmt.Errorf("Options.TTL is %v, must be at least 1ms", opts.TTL)
+	case opts.Timeout < time.Millisecond:
+		return opts, fmt.Errorf("Options.Timeout is %v, must be at least 1ms", opts.Timeout)
+	case opts.NoPrefix && name != "":
+		return opts, nil
 	}
 	if err := rediskey.CheckPrefix(opts.Prefix); err != nil {
 		return opts, err

@@ -3,14 +3,14 @@ package ranking
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"math"
 	"slices"
+	"strconv"
 
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
 // Get returns the standing of a member. If the score changes at that moment, the rank may already be
@@ -28,27 +28,29 @@ func (b *Leaderboard) Get(ctx context.Context, member string) (Standing, error) 
 
 func (b *Leaderboard) get(ctx context.Context, member string) (Standing, error) {
 	if member == "" {
-		return Standing{}, errEmptyMember
+		return Standing{}, check.ErrEmptyMember
 	}
 	at, err := b.locate(ctx)
 	if err != nil {
 		return Standing{}, err
 	}
-	if b.options.Ties == ByName {
-		return b.standing(ctx, at, member)
+	if b.options.Ties == ByName && !b.areApart {
+		if standing, err := b.plainStanding(ctx, at, member); !errors.Is(err, errNeedsScript) {
+			return standing, err
+		}
 	}
-	totals, entries, err := b.find(ctx, []*board{at}, []string{member})
+	standings, err := b.standings(ctx, []*board{at}, member)
 	if err != nil {
 		return Standing{}, err
 	}
-	return Standing{entries[0], totals[0]}, nil
+	return standings[0], nil
 }
 
 // GetMany returns the entries of several members, best first: a player's friends, for example.
-// Unknown members are left out.
+// Unknown members are left out. More than 1000 members are read in chunks, each at its own moment.
 func (b *Leaderboard) GetMany(ctx context.Context, members ...string) ([]Entry, error) {
 	if len(members) == 0 {
-		return nil, nil
+		return []Entry{}, nil
 	}
 	entries, err := b.getMany(ctx, slices.Compact(slices.Sorted(slices.Values(members))))
 	return entries, b.wrap("get many", err)
@@ -56,19 +58,25 @@ func (b *Leaderboard) GetMany(ctx context.Context, members ...string) ([]Entry, 
 
 func (b *Leaderboard) getMany(ctx context.Context, members []string) ([]Entry, error) {
 	if members[0] == "" {
-		return nil, errEmptyMember
+		return nil, check.ErrEmptyMember
 	}
 	at, err := b.locate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var entries []Entry
-	for some := range slices.Chunk(members, maxBatch) {
-		_, found, err := b.find(ctx, []*board{at}, some)
-		if err != nil {
-			return nil, err
+	entries, err := restarting(func() (entries []Entry, _ error) {
+		views := make([]view, 1)
+		for some := range slices.Chunk(members, maxBatch) {
+			_, found, err := b.find(ctx, []*board{at}, views, some)
+			if err != nil {
+				return nil, err
+			}
+			entries = append(entries, found...)
 		}
-		entries = append(entries, found...)
+		return entries, b.countRanks(ctx, at, &views[0], entries)
+	})
+	if err != nil {
+		return nil, err
 	}
 	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.Rank == 0 })
 	if b.options.Order == HighestFirst {
@@ -79,6 +87,10 @@ func (b *Leaderboard) getMany(ctx context.Context, members []string) ([]Entry, e
 }
 
 // Top returns the n best entries.
+//
+// Up to 1000 entries are read atomically, and more in chunks, here as in Range, Around and Between. A
+// member whose score changes between two chunks can be missing; every other is listed, and none twice.
+// If the board is replaced meanwhile, the read starts again.
 func (b *Leaderboard) Top(ctx context.Context, n int) ([]Entry, error) {
 	if n < 1 {
 		return nil, b.wrap("top", fmt.Errorf("n is %d, must be at least 1", n))
@@ -99,17 +111,20 @@ func (b *Leaderboard) Range(ctx context.Context, first, last int) ([]Entry, erro
 
 func (b *Leaderboard) places(ctx context.Context, first, last int) ([]Entry, error) {
 	if last < first {
-		return nil, nil
+		return []Entry{}, nil
 	}
 	at, err := b.locate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if ties := b.options.Ties; first == 1 || ties == ByName || ties == EarliestFirst {
-		return b.positions(ctx, at, first-1, last-1)
+	n := last - first + 1
+	ranksFollowFromRows := first == 1 || b.options.Ties == ByName || b.options.Ties == EarliestFirst
+	if n <= maxBatch && ranksFollowFromRows {
+		if entries, err := b.plainRows(ctx, at, first-1, last-1); !errors.Is(err, errNeedsScript) {
+			return entries, err
+		}
 	}
-	entries, _, err := b.rows(ctx, at, "range", first-1, last-1)
-	return entries, err
+	return b.list(ctx, at, n, nil, "range", first-1, first-2+min(n, maxBatch))
 }
 
 // Around returns a member with its neighbors: up to the given numbers of entries above and below.
@@ -121,7 +136,7 @@ func (b *Leaderboard) Around(ctx context.Context, member string, above, below in
 func (b *Leaderboard) around(ctx context.Context, member string, above, below int) ([]Entry, error) {
 	switch {
 	case member == "":
-		return nil, errEmptyMember
+		return nil, check.ErrEmptyMember
 	case above < 0 || below < 0:
 		return nil, fmt.Errorf("above is %d and below is %d, must not be negative", above, below)
 	}
@@ -129,11 +144,26 @@ func (b *Leaderboard) around(ctx context.Context, member string, above, below in
 	if err != nil {
 		return nil, err
 	}
-	entries, _, err := b.rows(ctx, at, "around", member, min(above, math.MaxInt32), min(below, math.MaxInt32))
-	if err == nil && len(entries) == 0 {
-		err = ErrNotFound
+	const most = math.MaxInt32 / 2 // so that their sum fits every int
+	above, below = min(above, most), min(below, most)
+	n := above + 1 + below
+	if n > maxBatch {
+		n = math.MaxInt // others can enter above the member between two pages
 	}
-	return entries, err
+	isMember := func(e Entry) bool { return e.Member == member }
+	isBeyond := func(listed []Entry, _ Entry) bool {
+		return len(listed) > below && isMember(listed[len(listed)-1-below])
+	}
+	for range maxRestarts {
+		entries, err := b.list(ctx, at, n, isBeyond, "around", member, above, below)
+		if err != nil || len(entries) == 0 {
+			return nil, firstError(err, ErrNotFound)
+		}
+		if i := slices.IndexFunc(entries, isMember); i >= 0 {
+			return entries[max(0, i-above):], nil
+		}
+	}
+	return nil, errors.New("the member keeps moving while its neighbors are being read")
 }
 
 // Between returns at most n entries with scores from lo to hi, best first.
@@ -145,7 +175,7 @@ func (b *Leaderboard) Between(ctx context.Context, lo, hi float64, n int) ([]Ent
 func (b *Leaderboard) between(ctx context.Context, lo, hi float64, n int) ([]Entry, error) {
 	switch {
 	case math.IsNaN(lo) || math.IsNaN(hi):
-		return nil, fmt.Errorf("%w: a bound is NaN", ErrInvalidScore)
+		return nil, errNaNBound
 	case n < 1:
 		return nil, fmt.Errorf("n is %d, must be at least 1", n)
 	}
@@ -153,12 +183,15 @@ func (b *Leaderboard) between(ctx context.Context, lo, hi float64, n int) ([]Ent
 	if err != nil {
 		return nil, err
 	}
+	from, to := lo, hi
 	if b.options.Order == HighestFirst {
-		lo, hi = hi, lo
+		from, to = hi, lo
 	}
-	entries, _, err := b.rows(ctx, at, "between", formatBound(lo), formatBound(hi), n)
-	return entries, err
+	isBeyond := func(_ []Entry, next Entry) bool { return b.compareScores(next.Score, to) > 0 }
+	return b.list(ctx, at, n, isBeyond, "between", formatBound(from), formatBound(to))
 }
+
+var errNaNBound = fmt.Errorf("%w: a bound is NaN", ErrInvalidScore)
 
 // Count returns the number of members.
 func (b *Leaderboard) Count(ctx context.Context) (int, error) {
@@ -166,41 +199,75 @@ func (b *Leaderboard) Count(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, b.wrap("count", err)
 	}
-	n, err := rediscall.Repeat(ctx, b.client, at.key, func(ctx context.Context) (int64, error) {
-		cmd := redis.NewIntCmd(ctx, "zcard", at.key)
-		err := b.client.Process(ctx, cmd)
-		return cmd.Val(), err
-	})
+	n, err := b.count(ctx, "zcard", at)
 	return int(n), b.wrap("count", err)
 }
 
-// pageSize is how many entries All reads in one round trip.
-const pageSize = 500
+// CountBetween returns the number of members with scores from lo to hi, both included. A bound may be
+// infinite.
+func (b *Leaderboard) CountBetween(ctx context.Context, lo, hi float64) (int64, error) {
+	if math.IsNaN(lo) || math.IsNaN(hi) {
+		return 0, b.wrap("count between", errNaNBound)
+	}
+	at, err := b.locate(ctx)
+	if err != nil {
+		return 0, b.wrap("count between", err)
+	}
+	n, err := b.count(ctx, "zcount", at, formatBound(lo), formatBound(hi))
+	return n, b.wrap("count between", err)
+}
 
-// All iterates over all entries, best first. It ends after the first error.
+// RankOf returns the rank that a new member with this score would get; with ByName, the best it could
+// get. As in an Update, the rank is 0 if the score is not good enough for a board with MaxSize.
+func (b *Leaderboard) RankOf(ctx context.Context, score float64) (int, error) {
+	rank, err := restarting(func() (int, error) { return b.rankOf(ctx, score) })
+	return rank, b.wrap("rank of", err)
+}
+
+func (b *Leaderboard) rankOf(ctx context.Context, score float64) (int, error) {
+	if err := checkFinite(score); err != nil {
+		return 0, err
+	}
+	at, err := b.locate(ctx)
+	if err != nil {
+		return 0, err
+	}
+	reply, err := b.run(ctx, rankOfScript, 1, at.readKeys, b.order, b.ties, formatScore(score), b.size)
+	if err != nil || len(reply) != 2 {
+		return 0, firstError(err, badReply(reply))
+	}
+	rank, err := strconv.Atoi(reply[1])
+	if err != nil {
+		return 0, err
+	}
+	entries := []Entry{{Rank: rank, Score: score}}
+	if err := b.countRanks(ctx, at, &view{version: reply[0], isKnown: true}, entries); err != nil {
+		return 0, err
+	}
+	return entries[0].Rank, nil
+}
+
+// All iterates over all entries, best first, and reads 500 in a round trip. It ends after the first error.
+//
+// A member whose score changes meanwhile can be missed or yielded twice; every other is yielded once. If
+// the board is replaced or cleared meanwhile, All yields an error instead of mixing two boards.
 func (b *Leaderboard) All(ctx context.Context) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		var entries []Entry
-		var last cursor
 		at, err := b.locate(ctx)
-		if err == nil {
-			entries, last, err = b.rows(ctx, at, "range", 0, pageSize-1)
+		if err != nil {
+			yield(Entry{}, b.wrap("all", err))
+			return
 		}
-		for {
-			for _, e := range entries {
+		for p, err := range b.pages(ctx, at, pageSize, []any{"range", 0, pageSize - 1}) {
+			if err != nil {
+				yield(Entry{}, b.wrap("all", err))
+				return
+			}
+			for _, e := range p.entries {
 				if !yield(e, nil) {
 					return
 				}
 			}
-			if err != nil {
-				yield(Entry{}, b.wrap("all", err))
-			}
-			if len(entries) < pageSize || err != nil {
-				return
-			}
-			// Others may write meanwhile. Behind the last row comes no member that was yielded and
-			// has kept its score.
-			entries, last, err = b.rows(ctx, at, "after", last.name, last.score, pageSize)
 		}
 	}
 }

@@ -1,21 +1,28 @@
--- remove.lua removes members from one or several boards.
+-- remove.lua removes members from one or several boards, whatever options have written them.
 --
--- KEYS[1]...  each board and its companion
--- ARGV[3]...  members
+-- KEYS[1]...  the four keys of each board; then, for Windows, the index
+-- ARGV[3]  a time in ms, or empty
+-- ARGV[4]...  the name of each board in the index; then members
 --
--- Returns how many were removed.
+-- Returns the first windows of the index that expire at that time or later, each with its expiry.
 
-local removed = 0
-for k = 1, #KEYS, 2 do
-  local board, companion = KEYS[k], KEYS[k + 1]
-  for i = 3, #ARGV do
-    local name = stored(companion, ARGV[i])
-    local score = ties == 'dense' and call('ZSCORE', board, name)
-    removed = removed + call('ZREM', board, name)
-    if ties == 'earliest' then call('HDEL', companion, ARGV[i]) end
-    if score and call('ZCOUNT', board, score, score) == 0 then
-      call('ZREMRANGEBYSCORE', companion, score, score)
-    end
+local boards, index = math.floor(#KEYS / 4), #KEYS % 4 == 1 and KEYS[#KEYS]
+for i = 1, boards do
+  local b, removed = writable_at(4 * i - 3), false
+  for m = 4 + boards, #ARGV do
+    local member = ARGV[m]
+    repeat -- a program that ignores numbers may have added the member a second time
+      local name, score = lookup(b, member)
+      if b.has_numbers then call('HDEL', b.numbers, member) end
+      if score then
+        call('ZREM', b.key, name)
+        leave_score(b, score)
+        removed = true
+      end
+    until name == member
   end
+  local window = ARGV[3 + i]
+  if index and removed and call('EXISTS', b.key) == 0 then call('ZREM', index, window) end
 end
-return removed
+if ARGV[3] == '' then return {} end
+return call('ZRANGEBYSCORE', index, ARGV[3], '+inf', 'WITHSCORES', 'LIMIT', 0, batch)

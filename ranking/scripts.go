@@ -2,114 +2,53 @@ package ranking
 
 import (
 	"context"
-	"crypto/sha256"
-	_ "embed"
-	"encoding/base64"
-	"fmt"
+	"embed"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
-	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/internal/script"
 )
 
+//go:embed *.lua
+var sources embed.FS
+
 var (
-	//go:embed prelude.lua
-	prelude string
-	//go:embed plain.lua
-	plainSource string
-	//go:embed write.lua
-	writeSource string
-	//go:embed get.lua
-	getSource string
-	//go:embed rows.lua
-	rowsSource string
-	//go:embed remove.lua
-	removeSource string
-	//go:embed clear.lua
-	clearSource string
-	//go:embed merge.lua
-	mergeSource string
-
-	writeScript     = script.New(plainSource, prelude, writeSource)
+	writeScript     = join("plain", "prelude", "change", "window", "once", "write")
 	incrementScript = writeScript.NoRetry() // for Increment; IncrementOnce can be repeated
-	getScript       = script.New(prelude, getSource)
-	rowsScript      = script.New(prelude, rowsSource)
-	removeScript    = script.New(prelude, removeSource)
-	clearScript     = script.New(prelude, clearSource)
-	mergeScript     = script.New(prelude, mergeSource).NoRetry()
+	getScript       = join("prelude", "read", "get")
+	rowsScript      = join("prelude", "read", "rows")
+	rankOfScript    = join("prelude", "read", "rankof")
+	removeScript    = join("prelude", "change", "remove")
+	trimScript      = join("prelude", "change", "trim")
+	draftScript     = join("prelude", "change", "draft")
+	clearScript     = join("prelude", "window", "clear")
+	loadScript      = join("prelude", "change", "window", "stage", "load")
+	gatherScript    = join("prelude", "read", "change", "window", "stage", "gather")
+	mergeScript     = join("prelude", "read", "change", "window", "stage", "merge").NoRetry()
+	scratchScript   = join("prelude", "scratch")
 )
 
-const (
-	timeout      = 5 * time.Second // of a round trip
-	mergeTimeout = 10 * time.Minute
-	maxBatch     = 1000 // members in one script, so that it does not block Redis for long
-)
-
-// A store has what the boards of one name have in common. Its methods send most commands and decode
-// the replies.
-type store struct {
-	client                 *rediscall.Client
-	name                   string
-	options                Options
-	order, ties, size, ttl any // as the scripts take them
-}
-
-func newStore(client redispatterns.Client, name string, opts *Options) (*store, error) {
-	o, err := opts.resolve(name)
-	if err != nil {
-		return nil, err
+// join returns the script that consists of the named files.
+func join(names ...string) *script.Script {
+	parts := make([]string, len(names))
+	for i, name := range names {
+		source, err := sources.ReadFile(name + ".lua")
+		if err != nil {
+			panic(err)
+		}
+		parts[i] = string(source)
 	}
-	c, err := rediscall.NewClient(client, timeout)
-	if err != nil {
-		return nil, err
-	}
-	return &store{
-		client: c, name: name, options: o,
-		order: [...]string{HighestFirst: "desc", LowestFirst: "asc"}[o.Order],
-		ties:  [...]string{ByName: "name", Competition: "equal", Dense: "dense", EarliestFirst: "earliest"}[o.Ties],
-		size:  strconv.Itoa(o.MaxSize), ttl: strconv.FormatInt(o.TTL.Milliseconds(), 10),
-	}, nil
+	return script.New(parts...)
 }
 
-// A board is a sorted set in Redis and, for Dense and EarliestFirst, its companion.
-type board struct {
-	kind, label            string
-	key                    string
-	keys                   script.Keys // the board and its companion, or twice the board
-	period                 Period      // 0 if the board does not belong to a window
-	opens, closes, expires int64       // in ms; 0 for never
-	span                   span        // of a window
-}
-
-// board returns the board of the given kind, such as "daily", and label, such as ":2026-08-09". The
-// one that has the name of the store has neither.
-func (s *store) board(kind, label string) *board {
-	b := &board{kind: kind, label: label, key: s.options.Prefix + s.name}
-	if kind != "" {
-		b.key = s.keyOf(kind) + label
-	}
-	key := any(b.key)
-	b.keys = script.Keys{key, key}
-	switch s.options.Ties {
-	case Dense:
-		b.keys[1] = s.keyOf(kind+"scores") + label
-	case EarliestFirst:
-		b.keys[1] = s.keyOf(kind+"numbers") + label
-	}
-	return b
-}
-
-// keyOf returns the key of a board of a window, or of something that belongs to a board.
-func (s *store) keyOf(kind string) string {
-	return rediskey.Companion(s.options.Prefix, kind, s.name)
-}
+// maxBatch is how many members one command handles, so that it does not block Redis for long. It is
+// batch in prelude.lua.
+const maxBatch = 1000
 
 // A verb is what write.lua does with a score.
 type verb string
@@ -123,70 +62,71 @@ const (
 // updateLength is how many values write.lua returns of each board.
 const updateLength = 6
 
-// write writes a score to boards. The reply lacks those that are closed. The onceKey is that
-// of an increment that counts only once, or empty.
-func (s *store) write(
-	ctx context.Context, boards []*board, v verb, onceKey, member string, score float64,
-) ([]string, error) {
-	keys, run := keysOf(boards), writeScript
+// A change is one call of write.lua.
+type change struct {
+	verb      verb
+	member    string
+	score     float64
+	operation operation
+	more      []any // further pairs of a score and a member
+}
+
+// write applies a change to boards. The reply lacks those that are closed.
+func (s *store) write(ctx context.Context, boards []*board, c change) ([]string, error) {
+	keys, sc := writeKeysOf(boards), writeScript
+	if slices.ContainsFunc(boards, (*board).isTimed) {
+		keys = append(keys, s.index)
+	}
 	switch {
-	case onceKey != "":
-		keys = append(slices.Clip(keys), onceKey)
-	case v == add:
-		run = incrementScript
+	case c.operation.id != "":
+		keys = append(keys, s.operationKeys(c.operation, c.member, boards)...)
+	case c.verb == add:
+		sc = incrementScript
 	}
-	args := append(s.writeArgs(boards, v, 2), formatScore(score), member)
-	reply, err := run.Strings(ctx, s.client, script.AnyLength, keys, args...)
-	if run == incrementScript {
-		err = noReply(err)
+	args := s.writeArgs(make([]any, 0, 9), boards, c)
+	reply, err := s.run(ctx, sc, len(boards), keys, args...)
+	for range 2 * len(boards) { // a board can lose its new companion at once, to a Replace with other options
+		code, number := refusal(err)
+		if code != "NOSCORES" {
+			break
+		}
+		i, _ := strconv.Atoi(number)
+		if err := s.buildScores(ctx, boards[i-1]); err != nil {
+			return nil, err
+		}
+		reply, err = s.run(ctx, sc, len(boards), keys, args...)
 	}
-	if err == nil && len(reply)%updateLength != 0 {
-		err = fmt.Errorf("the script returned %d values", len(reply))
+	switch {
+	case err != nil && sc == incrementScript:
+		return nil, noReply(err)
+	case err != nil:
+		return nil, err
+	case len(reply) == 0:
+		return nil, ErrWindowClosed
+	case len(c.more) == 0 && len(reply)%updateLength != 0:
+		return nil, badReply(reply)
 	}
-	return reply, err
+	return reply, nil
 }
 
-// writeMany sets several scores on a board. It reports false if the board is closed.
-func (s *store) writeMany(ctx context.Context, b *board, members []string, scores map[string]float64) (bool, error) {
-	args := s.writeArgs([]*board{b}, set, 2*len(members))
-	for _, member := range members {
-		args = append(args, formatScore(scores[member]), member)
-	}
-	reply, err := writeScript.Strings(ctx, s.client, script.AnyLength, b.keys, args...)
-	return len(reply) > 0, err
-}
-
-// writeArgs returns the first arguments of write.lua, with room for more.
-func (s *store) writeArgs(boards []*board, v verb, more int) []any {
-	args := make([]any, 0, 6+4*len(boards)+more)
-	args = append(args, s.order, s.ties, string(v), s.size, s.ttl)
+// writeArgs appends the arguments of write.lua. It omits what it can, which selects plain.lua.
+func (s *store) writeArgs(args []any, boards []*board, c change) []any {
+	args = append(args, s.order, s.ties, string(c.verb), formatScore(c.score), c.member)
 	if boards[0].period == 0 {
-		return append(args, "0")
+		boards = nil // no windows
 	}
-	args = append(args, len(boards))
+	isPlain := (s.options.Ties == ByName || s.options.Ties == Competition) && s.options.MaxSize == 0
+	if isPlain && len(boards) == 0 && len(c.more) == 0 && c.operation.id == "" {
+		if s.options.TTL > 0 {
+			args = append(args, s.ttl)
+		}
+		return args
+	}
+	args = append(args, s.ttl, s.size, c.operation.id, len(boards))
 	for _, b := range boards {
-		args = append(args, int(b.period), b.opens, b.closes, b.expires)
+		args = b.appendWindow(args)
 	}
-	return args
-}
-
-func keysOf(boards []*board) script.Keys {
-	if len(boards) == 1 {
-		return boards[0].keys
-	}
-	keys := make(script.Keys, 0, 2*len(boards)+1)
-	for _, b := range boards {
-		keys = append(keys, b.keys...)
-	}
-	return keys
-}
-
-// operationKey returns the key of an operation. Its hash has a fixed length, so that two boards never
-// share a key.
-func (s *store) operationKey(kind, label, member, operation string) string {
-	text := fmt.Appendf(nil, "%d:%s%s", len(member), member, operation)
-	sum := sha256.Sum256(text)
-	return s.keyOf(kind+"once") + label + ":" + base64.RawURLEncoding.EncodeToString(sum[:16])
+	return append(args, c.more...)
 }
 
 // parseUpdate reads what write.lua returned of one board.
@@ -224,23 +164,31 @@ func formatScore(score float64) string {
 func formatBound(score float64) string { return strings.ToLower(formatScore(score)) }
 
 // find returns, for each board, its Total and the entries of the given members. Members that are
-// not there have Rank 0.
-func (s *store) find(ctx context.Context, boards []*board, members []string) ([]int, []Entry, error) {
+// not there have Rank 0, and ranks can be uncounted. Each board has a view.
+func (s *store) find(ctx context.Context, boards []*board, views []view, members []string) ([]int, []Entry, error) {
+	keys := slices.Clip(boards[0].readKeys)
+	for _, b := range boards[1:] {
+		keys = append(keys, b.readKeys...)
+	}
 	args := make([]any, 0, 2+len(members))
 	args = append(args, s.order, s.ties)
 	for _, member := range members {
 		args = append(args, member)
 	}
-	reply, err := getScript.Strings(ctx, s.client, len(boards)*(1+2*len(members)), keysOf(boards), args...)
+	reply, err := s.run(ctx, getScript, len(boards), keys, args...)
 	if err != nil {
 		return nil, nil, err
 	}
+	if len(reply) != len(boards)*(2+2*len(members)) {
+		return nil, nil, badReply(reply)
+	}
 	totals, entries := make([]int, len(boards)), make([]Entry, 0, len(boards)*len(members))
 	for i := range boards {
-		if totals[i], err = strconv.Atoi(reply[0]); err != nil {
+		totals[i], err = strconv.Atoi(reply[1])
+		if err := firstError(err, views[i].see(reply[0])); err != nil {
 			return nil, nil, err
 		}
-		reply = reply[1:]
+		reply = reply[2:]
 		for _, member := range members {
 			e, err := parseEntry(member, reply[0], reply[1])
 			if err != nil {
@@ -252,81 +200,132 @@ func (s *store) find(ctx context.Context, boards []*board, members []string) ([]
 	return totals, entries, nil
 }
 
-// standing is like find for one member of a board with ByName. Three plain commands take less time
-// than a script. A write by another client can fall between them, but they change nothing.
-func (s *store) standing(ctx context.Context, b *board, member string) (Standing, error) {
-	command := [...]string{HighestFirst: "zrevrank", LowestFirst: "zrank"}[s.options.Order]
-	return rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (Standing, error) {
-		score := redis.NewFloatCmd(ctx, "zscore", b.key, member)
-		rank := redis.NewIntCmd(ctx, command, b.key, member)
-		total := redis.NewIntCmd(ctx, "zcard", b.key)
-		err := s.client.Pipelined(ctx, score, rank, total)
-		if err == redis.Nil { // a Sentinel that does not know the master causes an error that wraps it
-			return Standing{}, nil
+// standings returns the standing of a member on each board, with Rank 0 where it is missing.
+func (s *store) standings(ctx context.Context, boards []*board, member string) ([]Standing, error) {
+	return restarting(func() ([]Standing, error) {
+		views, standings := make([]view, len(boards)), make([]Standing, len(boards))
+		totals, entries, err := s.find(ctx, boards, views, []string{member})
+		if err != nil {
+			return nil, err
 		}
-		n := int(rank.Val()) + 1
-		return Standing{Entry{n, member, score.Val() + 0}, max(n, int(total.Val()))}, err
+		for i, b := range boards {
+			if err := s.countRanks(ctx, b, &views[i], entries[i:i+1]); err != nil {
+				return nil, err
+			}
+			standings[i] = Standing{entries[i], max(entries[i].Rank, totals[i])}
+		}
+		return standings, nil
 	})
 }
 
-// positions returns the rows from first to last, which count from 0. If members can share a
-// rank, first must be 0.
-func (s *store) positions(ctx context.Context, b *board, first, last int) ([]Entry, error) {
-	command := [...]string{HighestFirst: "zrevrange", LowestFirst: "zrange"}[s.options.Order]
+// errNeedsScript means that plain commands cannot read a board, because it may have numbered members.
+var errNeedsScript = errors.New("the board may have numbered members")
+
+// plainStanding is like standings for one board with ByName. Plain commands take less time than a
+// script. A write by another client can fall between them, but they change nothing.
+func (s *store) plainStanding(ctx context.Context, b *board, member string) (Standing, error) {
+	type result struct {
+		Standing
+		hasNumbers bool
+	}
+	r, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (result, error) {
+		command := [...]any{HighestFirst: "zrevrank", LowestFirst: "zrank"}[s.options.Order]
+		key, name := b.readKeys[0], any(member)
+		args := &struct {
+			total, numbers [2]any
+			score, rank    [3]any
+		}{ // in one allocation
+			total: [...]any{"zcard", key}, numbers: [...]any{"exists", b.readKeys[numbersKey]},
+			score: [...]any{"zscore", key, name}, rank: [...]any{command, key, name},
+		}
+		total, numbers := redis.NewIntCmd(ctx, args.total[:]...), redis.NewIntCmd(ctx, args.numbers[:]...)
+		score, rank := redis.NewFloatCmd(ctx, args.score[:]...), redis.NewIntCmd(ctx, args.rank[:]...)
+		if err := s.pipelined(ctx, total, score, rank, numbers); err != nil {
+			return result{}, err
+		}
+		r := result{hasNumbers: numbers.Val() > 0}
+		err := firstError(score.Err(), rank.Err())
+		if errors.Is(err, redis.Nil) {
+			return r, nil
+		}
+		n := int(rank.Val()) + 1
+		r.Standing = Standing{Entry{n, member, score.Val() + 0}, max(n, int(total.Val()))}
+		return r, err
+	})
+	if err == nil && r.hasNumbers {
+		err = errNeedsScript
+	}
+	return r.Standing, err
+}
+
+// plainRows returns the rows from first to last, which count from 0. If members can share a rank,
+// first must be 0.
+func (s *store) plainRows(ctx context.Context, b *board, first, last int) ([]Entry, error) {
 	rows, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) ([]redis.Z, error) {
-		cmd := redis.NewZSliceCmd(ctx, command, b.key, first, last, "withscores")
+		command := [...]any{HighestFirst: "zrevrange", LowestFirst: "zrange"}[s.options.Order]
+		cmd := redis.NewZSliceCmd(ctx, command, b.readKeys[0], first, last, "withscores")
 		err := s.client.Process(ctx, cmd)
 		return cmd.Val(), err
 	})
+	if err != nil {
+		return nil, err
+	}
 	entries, rank := make([]Entry, len(rows)), s.ranker(first, first+1)
 	for i, row := range rows {
 		name, _ := row.Member.(string)
-		entries[i] = rank(name, row.Score)
+		member, ok := s.memberOf(name)
+		if !ok {
+			return nil, errNeedsScript
+		}
+		entries[i] = rank(member, row.Score)
 	}
-	return entries, err
+	return entries, nil
 }
 
-// A cursor is a row as it is stored.
-type cursor struct{ name, score string }
-
-// rows returns the rows that rows.lua selects, and a cursor to the last of them.
-func (s *store) rows(ctx context.Context, b *board, which string, args ...any) ([]Entry, cursor, error) {
-	args = append([]any{s.order, s.ties, which}, args...)
-	reply, err := rowsScript.Strings(ctx, s.client, script.AnyLength, b.keys, args...)
-	if err != nil || len(reply) == 0 {
-		return nil, cursor{}, err
-	}
-	return s.parseRows(reply)
+// count runs ZCARD or ZCOUNT.
+func (s *store) count(ctx context.Context, command string, b *board, bounds ...any) (int64, error) {
+	return rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (int64, error) {
+		cmd := redis.NewIntCmd(ctx, append([]any{command, b.key}, bounds...)...)
+		err := s.client.Process(ctx, cmd)
+		return cmd.Val(), err
+	})
 }
 
-func (s *store) parseRows(reply []string) ([]Entry, cursor, error) {
+// rows returns at most limit rows that rows.lua selects. Their ranks can be uncounted.
+func (s *store) rows(ctx context.Context, b *board, v *view, limit int, selection ...any) (page, error) {
+	args := append(make([]any, 0, 7), s.order, s.ties, limit)
+	reply, err := s.run(ctx, rowsScript, 1, b.readKeys, append(args, selection...)...)
+	if err != nil {
+		return page{}, err
+	}
+	if len(reply) == 0 {
+		return page{}, badReply(reply)
+	}
+	if err := v.see(reply[0]); err != nil || len(reply) == 1 {
+		return page{entries: []Entry{}}, err
+	}
+	entries, position, err := s.parseRows(reply[2:])
+	return page{entries, position, cursor{reply[1], reply[len(reply)-1]}}, err
+}
+
+// parseRows returns the entries in a reply of rows.lua, and the position of the first.
+func (s *store) parseRows(reply []string) ([]Entry, int, error) {
 	if len(reply) < 4 || len(reply)%2 != 0 {
-		return nil, cursor{}, fmt.Errorf("the script returned %d values", len(reply))
+		return nil, 0, badReply(reply)
 	}
 	position, err1 := strconv.Atoi(reply[0])
 	first, err2 := strconv.Atoi(reply[1])
 	if err := firstError(err1, err2); err != nil {
-		return nil, cursor{}, err
+		return nil, 0, err
 	}
-	rank, last := s.ranker(position, first), cursor{reply[len(reply)-2], reply[len(reply)-1]}
+	rank := s.ranker(position, first)
 	entries := make([]Entry, len(reply)/2-1)
 	for i := range entries {
 		score, err := strconv.ParseFloat(reply[2*i+3], 64)
 		if err != nil {
-			return nil, cursor{}, err
+			return nil, 0, err
 		}
 		entries[i] = rank(reply[2*i+2], score)
 	}
-	return entries, last, nil
-}
-
-// remove removes members from boards.
-func (s *store) remove(ctx context.Context, boards []*board, members []string) error {
-	args := make([]any, 0, 2+len(members))
-	args = append(args, s.order, s.ties)
-	for _, member := range members {
-		args = append(args, member)
-	}
-	_, err := removeScript.Int(ctx, s.client, keysOf(boards), args...)
-	return err
+	return entries, position, nil
 }

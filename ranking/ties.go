@@ -1,12 +1,15 @@
 package ranking
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // ranker returns a function that makes entries of consecutive rows, best first. The position of the
 // first row counts from 0, its rank from 1.
-func (s *store) ranker(position, rank int) func(name string, score float64) Entry {
+func (s *store) ranker(position, rank int) func(member string, score float64) Entry {
 	ties, first, last := s.options.Ties, true, 0.0
-	return func(name string, score float64) Entry {
+	return func(member string, score float64) Entry {
 		position++
 		switch {
 		case first:
@@ -19,21 +22,31 @@ func (s *store) ranker(position, rank int) func(name string, score float64) Entr
 			rank = position
 		}
 		first, last = false, score
-		return Entry{Rank: rank, Member: s.memberOf(name), Score: score + 0}
+		return Entry{Rank: rank, Member: member, Score: score + 0}
 	}
 }
 
 // numberLength is the length of what prelude.lua calls a number.
 const numberLength = 10
 
-// memberOf returns the member that is stored under the given name.
-func (s *store) memberOf(name string) string {
-	if s.options.Ties != EarliestFirst {
-		return name
+// memberOf returns the member that is stored under the given name. It reports false if only the
+// board's companion can tell.
+func (s *store) memberOf(name string) (member string, ok bool) {
+	if len(name) <= numberLength || (name[0] != 0x00 && name[0] != 0xff) {
+		return name, true
 	}
-	mark := [...]string{HighestFirst: "\x00", LowestFirst: "\xff"}[s.options.Order]
-	if len(name) > numberLength && strings.HasPrefix(name, mark) {
-		return name[numberLength:]
+	hasDigits := !strings.ContainsFunc(name[1:numberLength], func(r rune) bool { return r < '0' || r > 'o' })
+	mark := [...]byte{HighestFirst: 0x00, LowestFirst: 0xff}[s.options.Order]
+	if s.options.Ties == EarliestFirst && name[0] == mark {
+		return name[numberLength:], hasDigits
 	}
-	return name
+	return name, !hasDigits
+}
+
+// compareScores is negative if x is better than y.
+func (s *store) compareScores(x, y float64) int {
+	if s.options.Order == HighestFirst {
+		return cmp.Compare(y, x)
+	}
+	return cmp.Compare(x, y)
 }

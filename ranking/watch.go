@@ -72,11 +72,12 @@ var watched = struct {
 
 // watchKey is equal for calls that want the same entries.
 type watchKey struct {
-	n      int
-	client any
-	id     string
-	order  Order
-	ties   Ties
+	n       int
+	client  any
+	id      string
+	order   Order
+	ties    Ties
+	timeout time.Duration
 }
 
 func (b *Leaderboard) watchKey(n int) watchKey {
@@ -84,7 +85,7 @@ func (b *Leaderboard) watchKey(n int) watchKey {
 	if !reflect.ValueOf(client).Comparable() { // it cannot be in the key of a map
 		client = b
 	}
-	return watchKey{n, client, b.id, b.options.Order, b.options.Ties}
+	return watchKey{n, client, b.id, b.options.Order, b.options.Ties, b.options.Timeout}
 }
 
 func (b *Leaderboard) joinWatchers(n int) *watchers {

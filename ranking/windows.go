@@ -10,8 +10,7 @@ import (
 
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/clock"
-	"github.com/redispatterns/redispatterns/internal/rediskey"
-	"github.com/redispatterns/redispatterns/internal/topology"
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
 // Windows are several boards that are updated together. They are safe for concurrent use.
@@ -51,18 +50,10 @@ func newWindows(client redispatterns.Client, name string, windows []Window, opts
 		}
 		w.windows = append(w.windows, window)
 	}
-	if len(windows) > 1 && w.window(AllTime) != nil && w.areApart() {
+	if len(windows) > 1 && w.window(AllTime) != nil && w.areApart {
 		return nil, errors.New("a redis.Ring needs a name with a {tag}, or without }, to keep all windows on one server")
 	}
 	return w, nil
-}
-
-// areApart reports whether the board of AllTime is on another server than those of other windows.
-// Their tag has the same slot as its key, but a Ring has no slots: it selects the server by the
-// text of the tag.
-func (w *Windows) areApart() bool {
-	before, _ := rediskey.Tag(w.options.Prefix + w.name)
-	return topology.IsRing(w.client.Redis) && len(before) > len("{")
 }
 
 // window returns the Window with the given period, or nil.
@@ -77,7 +68,7 @@ func (w *Windows) window(p Period) *Window {
 // boardAt returns the board of the window that contains the time at.
 func (w *Windows) boardAt(window Window, at time.Time) *board {
 	b := w.recent[window.Period].Load()
-	if b == nil || window.Period != AllTime && !b.span.contains(at) {
+	if b == nil || (window.Period != AllTime && !b.span.contains(at)) {
 		b = w.newBoard(window, at)
 		w.recent[window.Period].Store(b)
 	}
@@ -112,7 +103,9 @@ func (w *Windows) boardsAt(ctx context.Context, at time.Time) ([]*board, error) 
 	}
 	boards := make([]*board, len(w.windows))
 	for i, window := range w.windows {
-		boards[i] = w.boardAt(window, at)
+		if boards[i], err = w.storedBoardAt(ctx, window, at); err != nil {
+			return nil, err
+		}
 	}
 	return boards, nil
 }
@@ -121,7 +114,7 @@ func (w *Windows) time(ctx context.Context, at time.Time) (time.Time, error) {
 	if !at.IsZero() {
 		return at, nil
 	}
-	return w.clock.Now(ctx, w.options.Prefix+w.name)
+	return w.clock.Now(ctx, w.key)
 }
 
 // Set sets the score of a member in every window that contains the time at. The zero time means
@@ -147,27 +140,24 @@ func (w *Windows) Increment(ctx context.Context, at time.Time, member string, de
 // IncrementOnce is like Increment, but adds delta only once for each member and
 // operation, as Leaderboard.IncrementOnce does.
 func (w *Windows) IncrementOnce(ctx context.Context, at time.Time, member string, delta float64, operation string) (map[Period]Update, error) {
-	if operation == "" {
-		return nil, w.wrap("increment once", errEmptyOperation)
+	if err := check.Text("operation", operation); err != nil {
+		return nil, w.wrap("increment once", err)
 	}
-	key := w.operationKey("windows", "", member, operation)
-	return w.update(ctx, "increment once", at, add, member, delta, key)
+	return w.update(ctx, "increment once", at, add, member, delta, operation)
 }
 
 func (w *Windows) update(
-	ctx context.Context, name string, at time.Time, v verb, member string, score float64, onceKey string,
+	ctx context.Context, name string, at time.Time, v verb, member string, score float64, operationID string,
 ) (map[Period]Update, error) {
-	if err := checkScore(member, score); err != nil {
+	if err := firstError(check.Text("name", w.name), checkScore(member, score)); err != nil {
 		return nil, w.wrap(name, err)
 	}
 	boards, err := w.boardsAt(ctx, at)
 	if err != nil {
 		return nil, w.wrap(name, err)
 	}
-	reply, err := w.write(ctx, boards, v, onceKey, member, score)
-	if err == nil && len(reply) == 0 {
-		err = ErrWindowClosed
-	}
+	op := operation{id: operationID, kind: "windows"}
+	reply, err := w.write(ctx, boards, change{verb: v, member: member, score: score, operation: op})
 	if err != nil {
 		return nil, w.wrap(name, err)
 	}
@@ -182,60 +172,24 @@ func (w *Windows) update(
 	return updates, nil
 }
 
-// Remove removes members from all windows.
-func (w *Windows) Remove(ctx context.Context, members ...string) error {
-	if len(members) == 0 {
-		return nil
-	}
-	if slices.Contains(members, "") {
-		return w.wrap("remove", errEmptyMember)
-	}
-	now, err := w.time(ctx, time.Time{})
-	if err != nil {
-		return w.wrap("remove", err)
-	}
-	var boards []*board
-	for _, window := range w.windows {
-		boards = append(boards, w.kept(window, now)...)
-	}
-	return w.wrap("remove", w.removeAll(ctx, boards, members))
-}
-
-// kept returns the boards of a window that can have members: the next one, the current one, and
-// those before that have not expired.
-func (w *Windows) kept(window Window, now time.Time) []*board {
-	if window.Period == AllTime {
-		return []*board{w.boardAt(window, now)}
-	}
-	const drift = time.Minute // of the estimated time
-	var boards []*board
-	for at := window.span(now.Add(drift)).end; ; at = window.span(at).begin.Add(-1) {
-		b := w.boardAt(window, at)
-		if b.expires < now.Add(-drift).UnixMilli() {
-			return boards
-		}
-		boards = append(boards, b)
-	}
-}
-
 // Get returns the standing of a member in every current window. Windows without the member are left
 // out.
 func (w *Windows) Get(ctx context.Context, member string) (map[Period]Standing, error) {
 	if member == "" {
-		return nil, w.wrap("get", errEmptyMember)
+		return nil, w.wrap("get", check.ErrEmptyMember)
 	}
 	boards, err := w.boardsAt(ctx, time.Time{})
 	if err != nil {
 		return nil, w.wrap("get", err)
 	}
-	totals, entries, err := w.find(ctx, boards, []string{member})
+	found, err := w.standings(ctx, boards, member)
 	if err != nil {
 		return nil, w.wrap("get", err)
 	}
 	standings := make(map[Period]Standing, len(boards))
 	for i, b := range boards {
-		if entries[i].Rank > 0 {
-			standings[b.period] = Standing{entries[i], totals[i]}
+		if found[i].Rank > 0 {
+			standings[b.period] = found[i]
 		}
 	}
 	return standings, nil
@@ -250,7 +204,7 @@ func (w *Windows) Board(p Period) *Leaderboard {
 		if err != nil {
 			return nil, err
 		}
-		return w.boardAt(window, now), nil
+		return w.storedBoardAt(ctx, window, now)
 	})
 }
 
@@ -265,7 +219,11 @@ func (w *Windows) BoardBefore(p Period, at time.Time) *Leaderboard {
 		if err != nil {
 			return nil, err
 		}
-		return w.boardAt(window, window.span(at).begin.Add(-1)), nil
+		current, err := w.storedBoardAt(ctx, window, at)
+		if err != nil {
+			return nil, err
+		}
+		return w.storedBoardAt(ctx, window, current.span.begin.Add(-1))
 	})
 }
 
@@ -274,8 +232,11 @@ func (w *Windows) leaderboardOf(
 	p Period, which string, locate func(context.Context, Window) (*board, error),
 ) *Leaderboard {
 	id := w.keyOf(p.String()) + " " + which
+	window := w.window(p)
+	if window != nil {
+		id += fmt.Sprint(" ", window.Location, window.DayStart, window.weekStart())
+	}
 	return &Leaderboard{w.store, func(ctx context.Context) (*board, error) {
-		window := w.window(p)
 		if window == nil {
 			return nil, fmt.Errorf("there is no window with Period %v", p)
 		}

@@ -2,13 +2,19 @@ package ranking
 
 import (
 	"context"
-	"errors"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
 // Set sets the score of a member.
@@ -28,32 +34,27 @@ func (b *Leaderboard) Increment(ctx context.Context, member string, delta float6
 
 // IncrementOnce is like Increment, but adds delta only once for each member and operation, even if
 // it is called again within 24 hours. A repetition returns the Update of the first call. Use it for
-// events that may be delivered twice, with the event's ID as the operation.
+// events that may be delivered twice, with the event's ID as the operation. After Clear, every
+// operation counts again.
 func (b *Leaderboard) IncrementOnce(ctx context.Context, member string, delta float64, operation string) (Update, error) {
-	if operation == "" {
-		return Update{}, b.wrap("increment once", errEmptyOperation)
+	if err := check.Text("operation", operation); err != nil {
+		return Update{}, b.wrap("increment once", err)
 	}
 	return b.update(ctx, "increment once", add, member, delta, operation)
 }
 
 func (b *Leaderboard) update(
-	ctx context.Context, name string, v verb, member string, score float64, operation string,
+	ctx context.Context, name string, v verb, member string, score float64, operationID string,
 ) (Update, error) {
 	if err := checkScore(member, score); err != nil {
 		return Update{}, b.wrap(name, err)
 	}
-	at, err := b.locate(ctx)
+	at, err := b.locateForWrite(ctx)
 	if err != nil {
 		return Update{}, b.wrap(name, err)
 	}
-	var key string
-	if operation != "" {
-		key = b.operationKey(at.kind, at.label, member, operation)
-	}
-	reply, err := b.write(ctx, []*board{at}, v, key, member, score)
-	if err == nil && len(reply) == 0 {
-		err = ErrWindowClosed
-	}
+	op := operation{id: operationID, kind: at.kind, label: at.label}
+	reply, err := b.write(ctx, []*board{at}, change{verb: v, member: member, score: score, operation: op})
 	if err != nil {
 		return Update{}, b.wrap(name, err)
 	}
@@ -61,72 +62,113 @@ func (b *Leaderboard) update(
 	return u, b.wrap(name, err)
 }
 
-// SetMany sets the scores of many members. After an error, some of them may have been set.
+// SetMany sets the scores of many members, in the order of their names. Up to 1000 are set atomically,
+// and more in chunks: then some may have been set after an error.
 func (b *Leaderboard) SetMany(ctx context.Context, scores map[string]float64) error {
-	return b.wrap("set many", b.setMany(ctx, scores))
+	_, err := b.updateMany(ctx, set, scores)
+	return b.wrap("set many", err)
 }
 
-func (b *Leaderboard) setMany(ctx context.Context, scores map[string]float64) error {
+// IncrementMany adds to the scores of up to 1000 members atomically, for example after a match: all
+// change or none. With EarliestFirst, they reach their scores in the order of their names. Like
+// Increment, it is sent at most once and can return ErrNoReply.
+func (b *Leaderboard) IncrementMany(ctx context.Context, deltas map[string]float64) error {
+	if len(deltas) > maxBatch {
+		return b.wrap("increment many", fmt.Errorf("deltas has %d members, must have at most %d", len(deltas), maxBatch))
+	}
+	_, err := b.updateMany(ctx, add, deltas)
+	return b.wrap("increment many", err)
+}
+
+// updateMany checks all scores, writes them in chunks, and returns how many have changed.
+func (b *Leaderboard) updateMany(ctx context.Context, v verb, scores map[string]float64) (changed int64, _ error) {
 	for member, score := range scores {
 		if err := checkScore(member, score); err != nil {
-			return fmt.Errorf("member %q: %w", member, err)
+			return 0, fmt.Errorf("%w (member %.64q)", err, member)
 		}
 	}
-	at, err := b.locate(ctx)
+	at, err := b.locateForWrite(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	for members := range slices.Chunk(slices.Sorted(maps.Keys(scores)), maxBatch) {
-		isOpen, err := b.writeMany(ctx, at, members, scores)
+		c := change{verb: v, member: members[0], score: scores[members[0]], more: make([]any, 0, 2*len(members))}
+		for _, member := range members[1:] {
+			c.more = append(c.more, formatScore(scores[member]), member)
+		}
+		reply, err := b.write(ctx, []*board{at}, c)
 		if err != nil {
-			return err
+			return changed, err
 		}
-		if !isOpen {
-			return ErrWindowClosed
+		n, err := parseChanged(reply)
+		if err != nil {
+			return changed, err
 		}
+		changed += n
 	}
-	return nil
+	return changed, nil
 }
 
-// Remove removes members. Unknown members are ignored.
+// parseChanged returns how many scores write.lua has changed on one board.
+func parseChanged(reply []string) (int64, error) {
+	if len(reply) != updateLength {
+		return strconv.ParseInt(reply[0], 10, 64)
+	}
+	_, u, err := parseUpdate("", reply)
+	if u.Previous.Rank > 0 && u.Previous.Score == u.Score {
+		return 0, err
+	}
+	return 1, err
+}
+
+// Remove removes members, whatever options have written them. Unknown members are ignored.
 func (b *Leaderboard) Remove(ctx context.Context, members ...string) error {
 	if slices.Contains(members, "") {
-		return b.wrap("remove", errEmptyMember)
+		return b.wrap("remove", check.ErrEmptyMember)
 	}
 	at, err := b.locate(ctx)
 	if err == nil {
-		err = b.removeAll(ctx, []*board{at}, members)
+		_, err = b.removeAll(ctx, []*board{at}, members, "")
 	}
 	return b.wrap("remove", err)
 }
 
-// removeAll removes members from boards, not too many at once.
-func (s *store) removeAll(ctx context.Context, boards []*board, members []string) error {
-	for boards := range slices.Chunk(boards, maxBatch) {
-		for members := range slices.Chunk(members, max(1, maxBatch/len(boards))) {
-			if err := s.remove(ctx, boards, members); err != nil {
-				return err
-			}
+// Clear removes all members, and forgets the operations of IncrementOnce, so that events can be replayed.
+// On a board of Windows, a replayed event counts again only in the windows that were cleared.
+func (b *Leaderboard) Clear(ctx context.Context) error {
+	at, err := b.locate(ctx)
+	if err == nil {
+		err = b.clear(ctx, at)
+	}
+	return b.wrap("clear", err)
+}
+
+func (s *store) clear(ctx context.Context, b *board) error {
+	token, markers := rand.Text(), script.Keys{b.readKeys[versionKey], s.companion(b, "epoch")}
+	args := []any{s.order, s.ties, token}
+	if _, err := s.try(ctx, clearScript, slices.Concat(b.writeKeys, markers), args); !areKeysRefused(err) {
+		return err
+	}
+	// While the slot migrates, a new key needs a command of its own.
+	if _, err := s.run(ctx, clearScript, 1, b.writeKeys, args...); err != nil {
+		return err
+	}
+	for _, key := range markers {
+		_, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (struct{}, error) {
+			return struct{}{}, s.client.Process(ctx, redis.NewStatusCmd(ctx, "set", key, token, "px", (24*time.Hour).Milliseconds()))
+		})
+		if err != nil && !redis.IsPermissionError(err) {
+			return err
 		}
 	}
 	return nil
 }
 
-// Clear removes all members.
-func (b *Leaderboard) Clear(ctx context.Context) error {
-	at, err := b.locate(ctx)
-	if err == nil {
-		_, err = clearScript.Int(ctx, b.client, at.keys, b.order, b.ties)
-	}
-	return b.wrap("clear", err)
+func checkScore(member string, score float64) error {
+	return firstError(check.Text("member", member), checkFinite(score))
 }
 
-var errEmptyOperation = errors.New("the operation is empty")
-
-func checkScore(member string, score float64) error {
-	if member == "" {
-		return errEmptyMember
-	}
+func checkFinite(score float64) error {
 	if math.IsNaN(score) || math.IsInf(score, 0) {
 		return fmt.Errorf("%w: %v", ErrInvalidScore, score)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
-	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ranking"
 	"github.com/redispatterns/redispatterns/ranking/sharded"
 )
@@ -20,10 +20,13 @@ func ExampleNew() {
 		log.Fatal(err)
 	}
 	defer m.Close()
-	client := redis.NewClient(&redis.Options{Addr: m.Addr()})
+	ctx := context.Background()
+	client, err := redispatterns.Connect(ctx, m.Addr())
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 
-	ctx := context.Background()
 	board, err := sharded.New(client, "world", 16, nil)
 	if err != nil {
 		log.Fatal(err)
@@ -48,10 +51,13 @@ func ExampleOptions() {
 		log.Fatal(err)
 	}
 	defer m.Close()
-	client := redis.NewClient(&redis.Options{Addr: m.Addr()})
+	ctx := context.Background()
+	client, err := redispatterns.Connect(ctx, m.Addr())
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer client.Close()
 
-	ctx := context.Background()
 	board, err := sharded.New(client, "season", 16, &sharded.Options{Order: ranking.LowestFirst, TTL: 90 * 24 * time.Hour})
 	if err != nil {
 		log.Fatal(err)
@@ -77,4 +83,57 @@ func ExampleOptions() {
 	// 1 bob 59
 	// 2 alice 61.5
 	// carol is number 3 of 3
+}
+
+func reshard(ctx context.Context, from, to *sharded.Leaderboard) error {
+	chunk := map[string]float64{}
+	for entry, err := range from.All(ctx) {
+		if err != nil {
+			return err
+		}
+		chunk[entry.Member] = entry.Score
+		if len(chunk) == 10_000 {
+			if err := to.SetMany(ctx, chunk); err != nil {
+				return err
+			}
+			clear(chunk)
+		}
+	}
+	return to.SetMany(ctx, chunk)
+}
+
+// With its writers stopped, a board moves to a new name with another number of shards.
+func ExampleLeaderboard_All_resharding() {
+	m, err := miniredis.Run()
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer m.Close()
+	ctx := context.Background()
+	client, err := redispatterns.Connect(ctx, m.Addr())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	from, err := sharded.New(client, "world", 4, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	to, err := sharded.New(client, "world:2", 8, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := from.SetMany(ctx, map[string]float64{"alice": 500, "bob": 300}); err != nil {
+		log.Fatal(err)
+	}
+	if err := reshard(ctx, from, to); err != nil {
+		log.Fatal(err)
+	}
+	update, err := to.IncrementOnce(ctx, "alice", 1, "match:7")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(update.Score, update.Total)
+	// Output: 501 2
 }

@@ -3,6 +3,7 @@ package sharded
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,45 +13,47 @@ import (
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/ranking"
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
 // rank completes an update whose ranks and total are those of one shard. It also renews the TTL of
 // all shards.
 func (b *Leaderboard) rank(ctx context.Context, u ranking.Update) (ranking.Update, error) {
-	isNew := u.Previous.Rank == 0
+	isKept, isNew := u.Rank > 0, u.Previous.Rank == 0
 	u.Rank, u.Total, u.Previous.Rank = 0, 0, 0
 	scores := []float64{u.Score}
 	if !isNew {
 		scores = append(scores, u.Previous.Score)
 	}
-	better, total, err := b.count(ctx, true, scores)
+	t, err := b.count(ctx, true, u.Member, scores)
 	if err != nil {
 		return u, err
 	}
-	u.Rank = better[0] + 1
-	u.Total = max(u.Rank, total) // the member may have been removed since
-	if !isNew {
-		u.Previous.Rank = better[1] + 1
-		if b.compare(u.Entry, u.Previous) < 0 {
-			// The member itself is better now, unless another client has changed it.
-			u.Previous.Rank = max(1, better[1])
-		}
+	if isKept {
+		u.Rank = t.better[0] + 1
 	}
+	if !isNew {
+		u.Previous.Rank = t.better[1] + 1
+	}
+	u.Total = max(u.Rank, t.total) // the member may have been removed since
 	return u, nil
 }
 
 // Get returns the standing of a member.
 func (b *Leaderboard) Get(ctx context.Context, member string) (ranking.Standing, error) {
 	entry, err := b.shardOf(member).Get(ctx, member)
+	if errors.Is(err, ranking.ErrNotFound) {
+		err = cmp.Or(b.checkLayout(ctx), err)
+	}
 	if err != nil {
 		return ranking.Standing{}, b.wrap("get", err)
 	}
-	better, total, err := b.count(ctx, false, []float64{entry.Score})
+	t, err := b.count(ctx, false, member, []float64{entry.Score})
 	if err != nil {
 		return ranking.Standing{}, b.wrap("get", err)
 	}
-	entry.Rank = better[0] + 1
-	entry.Total = max(entry.Rank, total)
+	entry.Rank = t.better[0] + 1
+	entry.Total = max(entry.Rank, t.total)
 	return entry, nil
 }
 
@@ -62,13 +65,13 @@ func (b *Leaderboard) GetMany(ctx context.Context, members ...string) ([]ranking
 
 func (b *Leaderboard) getMany(ctx context.Context, members []string) ([]ranking.Entry, error) {
 	if slices.Contains(members, "") {
-		return nil, errEmptyMember
+		return nil, check.ErrEmptyMember
 	}
 	if len(members) == 0 {
-		return nil, nil
+		return []ranking.Entry{}, nil
 	}
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
-	var entries []ranking.Entry
+	entries := []ranking.Entry{}
 	for some := range slices.Chunk(members, maxCommands/len(b.shards)) {
 		found, err := b.entries(ctx, some)
 		if err != nil {
@@ -85,7 +88,7 @@ const maxCommands = 10_000
 
 // entries returns the entries of members, in no special order.
 func (b *Leaderboard) entries(ctx context.Context, members []string) ([]ranking.Entry, error) {
-	found, err := pipeline(ctx, b, func(ctx context.Context) (cmds []*redis.FloatCmd) {
+	found, _, err := pipeline(ctx, b, func(ctx context.Context) (cmds []*redis.FloatCmd) {
 		for _, member := range members {
 			cmds = append(cmds, redis.NewFloatCmd(ctx, "zscore", b.shardOf(member).key, member))
 		}
@@ -101,17 +104,18 @@ func (b *Leaderboard) entries(ctx context.Context, members []string) ([]ranking.
 			entries, scores = append(entries, ranking.Entry{Member: members[i], Score: cmd.Val() + 0}), append(scores, cmd.Val())
 		}
 	}
-	better, _, err := b.count(ctx, false, scores)
+	t, err := b.count(ctx, false, "", scores)
 	if err != nil {
 		return nil, err
 	}
 	for i := range entries {
-		entries[i].Rank = better[i] + 1
+		entries[i].Rank = t.better[i] + 1
 	}
 	return entries, nil
 }
 
-// Top returns the n best entries.
+// Top returns the n best entries. More than 1000 are read in chunks, as by All, but no member is
+// listed twice.
 func (b *Leaderboard) Top(ctx context.Context, n int) ([]ranking.Entry, error) {
 	entries, err := b.top(ctx, n)
 	return entries, b.wrap("top", err)
@@ -121,8 +125,11 @@ func (b *Leaderboard) top(ctx context.Context, n int) ([]ranking.Entry, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("n is %d, must be at least 1", n)
 	}
+	if n > maxRows {
+		return b.longTop(ctx, n)
+	}
 	command := [...]string{ranking.HighestFirst: "zrevrange", ranking.LowestFirst: "zrange"}[b.options.Order]
-	tops, err := pipeline(ctx, b, func(ctx context.Context) (cmds []*redis.ZSliceCmd) {
+	tops, recorded, err := pipeline(ctx, b, func(ctx context.Context) (cmds []*redis.ZSliceCmd) {
 		for _, s := range b.shards {
 			cmds = append(cmds, redis.NewZSliceCmd(ctx, command, s.key, 0, n-1, "withscores"))
 		}
@@ -131,28 +138,29 @@ func (b *Leaderboard) top(ctx context.Context, n int) ([]ranking.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	var entries []ranking.Entry
+	entries := []ranking.Entry{}
 	for _, cmd := range tops {
 		for _, z := range cmd.Val() {
 			member, _ := z.Member.(string)
 			entries = append(entries, ranking.Entry{Member: member, Score: z.Score + 0})
 		}
 	}
+	if len(entries) == 0 {
+		return entries, b.checkEmpty(ctx, recorded)
+	}
 	slices.SortFunc(entries, b.compare)
 	entries = entries[:min(n, len(entries))]
-	for i := range entries {
-		entries[i].Rank = i + 1
-		if i > 0 && entries[i].Score == entries[i-1].Score {
-			entries[i].Rank = entries[i-1].Rank
-		}
+	var r ranker
+	for i, e := range entries {
+		entries[i] = r.next(e)
 	}
 	return entries, nil
 }
 
 // Count returns the number of members.
 func (b *Leaderboard) Count(ctx context.Context) (int, error) {
-	_, total, err := b.count(ctx, false, nil)
-	return total, b.wrap("count", err)
+	t, err := b.count(ctx, false, "", nil)
+	return t.total, b.wrap("count", err)
 }
 
 // compare sorts entries as Redis does, best first.
@@ -164,33 +172,60 @@ func (b *Leaderboard) compare(x, y ranking.Entry) int {
 	return order
 }
 
-// count returns how many members have better scores than each of the given ones, and how many there
-// are. After a write it renews the TTL of all shards.
-func (b *Leaderboard) count(ctx context.Context, isWrite bool, scores []float64) (better []int, total int, err error) {
-	renews := isWrite && b.options.TTL > 0
-	counts, err := pipeline(ctx, b, func(ctx context.Context) (cmds []*redis.IntCmd) {
+// A tally is a sum over all shards.
+type tally struct {
+	better []int // for each score, how many members have a better one
+	total  int
+}
+
+// count tallies scores. If they belong to one member, that member is not counted as better than itself.
+// After a write, count confirms the marker and renews all TTLs.
+func (b *Leaderboard) count(ctx context.Context, isWrite bool, member string, scores []float64) (tally, error) {
+	replies, recorded, err := pipeline(ctx, b, func(ctx context.Context) (cmds []redis.Cmder) {
 		for _, s := range b.shards {
 			for _, score := range scores {
 				cmds = append(cmds, b.countBetter(ctx, s, score))
 			}
 			cmds = append(cmds, redis.NewIntCmd(ctx, "zcard", s.key))
-			if renews {
-				cmds = append(cmds, redis.NewIntCmd(ctx, "pexpire", s.key, b.options.TTL.Milliseconds()))
-			}
+		}
+		if isWrite && b.options.TTL > 0 {
+			cmds = append(cmds, b.renewals(ctx)...)
+		}
+		if member != "" {
+			cmds = append(cmds, redis.NewFloatCmd(ctx, "zscore", b.shardOf(member).key, member))
 		}
 		return cmds
 	})
 	if err != nil {
-		return nil, 0, err
+		return tally{}, err
 	}
-	better = make([]int, len(scores))
-	for ofShard := range slices.Chunk(counts, len(counts)/len(b.shards)) {
-		for i := range better {
-			better[i] += int(ofShard[i].Val())
+	sums := make([]int, len(scores)+1)
+	for i, cmd := range replies[:len(sums)*len(b.shards)] {
+		sums[i%len(sums)] += int(cmd.(*redis.IntCmd).Val())
+	}
+	t := tally{better: sums[:len(scores)], total: sums[len(scores)]}
+	if own, ok := replies[len(replies)-1].(*redis.FloatCmd); ok && own.Err() == nil {
+		for i, score := range scores {
+			if b.compare(ranking.Entry{Score: own.Val()}, ranking.Entry{Score: score}) < 0 {
+				t.better[i] = max(0, t.better[i]-1)
+			}
 		}
-		total += int(ofShard[len(scores)].Val())
 	}
-	return better, total, nil
+	switch {
+	case isWrite:
+		b.confirm(ctx, recorded)
+	case t.total == 0:
+		err = b.checkEmpty(ctx, recorded)
+	}
+	return t, err
+}
+
+func (b *Leaderboard) renewals(ctx context.Context) (cmds []redis.Cmder) {
+	ttl := b.options.TTL.Milliseconds()
+	for _, s := range b.shards {
+		cmds = append(cmds, redis.NewIntCmd(ctx, "pexpire", s.key, ttl))
+	}
+	return append(cmds, redis.NewIntCmd(ctx, "pexpire", b.marker, ttl))
 }
 
 func (b *Leaderboard) countBetter(ctx context.Context, s shard, score float64) *redis.IntCmd {
@@ -201,20 +236,28 @@ func (b *Leaderboard) countBetter(ctx context.Context, s shard, score float64) *
 	return redis.NewIntCmd(ctx, "zcount", s.key, "-inf", bound)
 }
 
-// pipeline sends commands in one round trip. They may be repeated. A nil reply is not an error.
-func pipeline[C redis.Cmder](ctx context.Context, b *Leaderboard, commands func(context.Context) []C) ([]C, error) {
-	return rediscall.Repeat(ctx, b.client, b.key, func(ctx context.Context) ([]C, error) {
-		typed := commands(ctx)
-		cmds := make([]redis.Cmder, len(typed))
-		for i, cmd := range typed {
-			cmds[i] = cmd
+// pipeline sends commands in one round trip, and reads the marker with them. They may be repeated. A
+// nil reply is not an error.
+func pipeline[C redis.Cmder](ctx context.Context, b *Leaderboard, commands func(context.Context) []C) ([]C, layout, error) {
+	type replies struct {
+		cmds     []C
+		recorded layout
+	}
+	r, err := rediscall.Repeat(ctx, b.client, b.key, func(ctx context.Context) (replies, error) {
+		typed, marker := commands(ctx), redis.NewStringCmd(ctx, "get", b.marker)
+		cmds := append(make([]redis.Cmder, 0, len(typed)+1), marker)
+		for _, cmd := range typed {
+			cmds = append(cmds, cmd)
 		}
-		_ = b.client.Pipelined(ctx, cmds...)
+		if err := b.client.Pipelined(ctx, cmds...); err != nil && !errors.Is(err, redis.Nil) {
+			return replies{}, err
+		}
 		for _, cmd := range cmds {
-			if err := cmd.Err(); err != nil && err != redis.Nil {
-				return nil, err
+			if err := cmd.Err(); err != nil && !errors.Is(err, redis.Nil) {
+				return replies{}, err
 			}
 		}
-		return typed, nil
+		return replies{typed, layout(marker.Val())}, nil
 	})
+	return r.cmds, r.recorded, err
 }

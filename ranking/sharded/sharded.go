@@ -1,7 +1,7 @@
 package sharded
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -13,18 +13,20 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/ranking"
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
 const (
-	timeout   = 5 * time.Second // of a round trip
-	maxShards = 1024
+	defaultTimeout = 5 * time.Second
+	maxShards      = 1024
 )
 
 // Options configure a Leaderboard. The zero value of each field selects its default.
 type Options struct {
-	Prefix string        // precedes every Redis key, without braces; the default is "ranking:"
-	Order  ranking.Order // the default is ranking.HighestFirst
-	TTL    time.Duration // deletes the board if no score is written for this long; the default is never
+	Prefix  string        // precedes every Redis key, without braces; the default is "ranking:"
+	Order   ranking.Order // the default is ranking.HighestFirst
+	TTL     time.Duration // deletes the board if no score is written for this long; the default is never
+	Timeout time.Duration // limits each round trip; the default is 5 seconds
 }
 
 // A Leaderboard ranks members by their scores. Equal scores have equal ranks, as in
@@ -32,7 +34,9 @@ type Options struct {
 // concurrent use.
 type Leaderboard struct {
 	client  *rediscall.Client
+	name    string
 	key     string // for errors
+	marker  string // the key that has the number of shards
 	options Options
 	shards  []shard
 }
@@ -43,8 +47,9 @@ type shard struct {
 	key string
 }
 
-// New returns the Leaderboard with the given name, which must not be empty. The number of shards
-// cannot be changed later.
+// New returns the Leaderboard with the given name, which must not be empty. While the board has
+// members, another number of shards gives ranking.ErrMismatch. To change the number, copy the board to
+// a new name with All and SetMany.
 func New(client redispatterns.Client, name string, shards int, opts *Options) (*Leaderboard, error) {
 	b, err := newLeaderboard(client, name, shards, opts)
 	if err != nil {
@@ -67,24 +72,33 @@ func newLeaderboard(client redispatterns.Client, name string, shards int, opts *
 	if strings.ContainsAny(o.Prefix, "{}") {
 		return nil, fmt.Errorf("Options.Prefix is %q, must not contain braces: each shard has a tag of its own", o.Prefix)
 	}
-	c, err := rediscall.NewClient(client, timeout)
+	c, err := rediscall.NewClient(client, cmp.Or(o.Timeout, defaultTimeout))
 	if err != nil {
 		return nil, err
 	}
-	b := &Leaderboard{client: c, key: o.Prefix + name, options: o}
-	for _, tag := range tags(shards) {
-		// The number of shards is part of the key, so that boards with different numbers do not
-		// mix.
-		prefix := fmt.Sprintf("%s~shard:%d:{%s}:", o.Prefix, shards, tag)
+	b := &Leaderboard{
+		client: c, name: name, key: o.Prefix + name, marker: rediskey.Companion(o.Prefix, "shards", name), options: o,
+	}
+	for _, prefix := range b.prefixes(shards) {
 		board, err := ranking.New(client, name, &ranking.Options{
-			Prefix: prefix, Order: o.Order, Ties: ranking.Competition, TTL: o.TTL,
+			Prefix: prefix, Order: o.Order, Ties: ranking.Competition, TTL: o.TTL, Timeout: o.Timeout,
 		})
 		if err != nil {
-			return nil, err
+			return nil, errors.Unwrap(err) // without the name of the package
 		}
 		b.shards = append(b.shards, shard{board, prefix + name})
 	}
 	return b, nil
+}
+
+// prefixes returns what precedes the name in the keys of n shards. The number is part of it, so that
+// boards with different numbers do not mix.
+func (b *Leaderboard) prefixes(n int) []string {
+	prefixes := tags(n)
+	for i, tag := range prefixes {
+		prefixes[i] = fmt.Sprintf("%s~shard:%d:{%s}:", b.options.Prefix, n, tag)
+	}
+	return prefixes
 }
 
 // tags returns numbers whose slots lie in the middle of equal parts of all slots, so that each
@@ -111,70 +125,7 @@ func (b *Leaderboard) shardOf(member string) shard {
 	return b.shards[int(h.Sum32()%uint32(len(b.shards)))]
 }
 
-// Set sets the score of a member.
-func (b *Leaderboard) Set(ctx context.Context, member string, score float64) (ranking.Update, error) {
-	u, err := b.shardOf(member).Set(ctx, member, score)
-	if err == nil {
-		u, err = b.rank(ctx, u)
-	}
-	return u, b.wrap("set", err)
-}
-
-// SetBest sets the score of a member if it is better than the current one.
-func (b *Leaderboard) SetBest(ctx context.Context, member string, score float64) (ranking.Update, error) {
-	u, err := b.shardOf(member).SetBest(ctx, member, score)
-	if err == nil {
-		u, err = b.rank(ctx, u)
-	}
-	return u, b.wrap("set best", err)
-}
-
-// Increment adds delta to the score of a member.
-func (b *Leaderboard) Increment(ctx context.Context, member string, delta float64) (ranking.Update, error) {
-	u, err := b.shardOf(member).Increment(ctx, member, delta)
-	if err == nil {
-		if u, err = b.rank(ctx, u); err != nil {
-			// A caller must not repeat an increment that was written.
-			err = fmt.Errorf("%w: the score was written, but its rank is unknown: %w", ranking.ErrNoReply, err)
-		}
-	}
-	return u, b.wrap("increment", err)
-}
-
-// Remove removes members. Unknown members are ignored.
-func (b *Leaderboard) Remove(ctx context.Context, members ...string) error {
-	of := map[shard][]string{}
-	for _, member := range members {
-		if member == "" {
-			return b.wrap("remove", errEmptyMember)
-		}
-		s := b.shardOf(member)
-		of[s] = append(of[s], member)
-	}
-	for s, members := range of {
-		if err := s.Remove(ctx, members...); err != nil {
-			return b.wrap("remove", err)
-		}
-	}
-	return nil
-}
-
-// Clear removes all members.
-func (b *Leaderboard) Clear(ctx context.Context) error {
-	for _, s := range b.shards {
-		if err := s.Clear(ctx); err != nil {
-			return b.wrap("clear", err)
-		}
-	}
-	return nil
-}
-
-var errEmptyMember = errors.New("the member is empty")
-
 // wrap adds the operation and the name of the board to an error.
 func (b *Leaderboard) wrap(operation string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("ranking/sharded: %s %q: %w", operation, b.key, err)
+	return check.Wrap("ranking/sharded", operation, b.key, err)
 }

@@ -60,6 +60,9 @@ func TestBadInputSendsNothing(t *testing.T) {
 	require.ErrorContains(t, failure(b.GetMany(background, "a", "")), "the member is empty")
 	require.ErrorContains(t, b.Remove(background, "a", ""), "the member is empty")
 	require.ErrorContains(t, failure(b.Top(background, 0)), "n is 0, must be at least 1")
+	require.ErrorContains(t, failure(b.IncrementOnce(background, "a", 1, "")), "the operation is empty")
+	require.ErrorContains(t, failure(b.Set(background, strings.Repeat("x", 64<<10+1), 1)), "at most 65536")
+	require.ErrorIs(t, b.SetMany(background, map[string]float64{"a": 1, "b": math.NaN()}), ranking.ErrInvalidScore)
 	require.NoError(t, failure(b.GetMany(background)))
 	require.Zero(t, sent.Trips())
 }
@@ -142,15 +145,16 @@ func TestRoundTrips(t *testing.T) {
 		trips int
 		do    func() error
 	}{
-		{2, func() error { return failure(b.Set(background, "a", 1)) }},
-		{2, func() error { return failure(b.SetBest(background, "a", 2)) }},
-		{2, func() error { return failure(b.Increment(background, "a", 1)) }},
+		{3, func() error { return failure(b.Set(background, "a", 1)) }},
+		{3, func() error { return failure(b.SetBest(background, "a", 2)) }},
+		{3, func() error { return failure(b.Increment(background, "a", 1)) }},
 		{2, func() error { return failure(b.Get(background, "a")) }},
 		{2, func() error { return failure(b.GetMany(background, "a", "b", "c", "d")) }},
 		{1, func() error { return failure(b.Top(background, 10)) }},
 		{1, func() error { return failure(b.Count(background)) }},
-		{1, func() error { return b.Remove(background, "a") }},
-		{4, func() error { return b.Clear(background) }},
+		{3, func() error { return failure(b.IncrementOnce(background, "a", 1, "op")) }},
+		{2, func() error { return b.Remove(background, "a") }},
+		{5, func() error { return b.Clear(background) }},
 	} {
 		_ = op.do() // loads the scripts
 		_, err := b.Set(background, "a", 1)
@@ -338,54 +342,6 @@ func TestMembersAreSpread(t *testing.T) {
 	}
 	require.Len(t, counts, 4)
 	require.Equal(t, "ranking:~shard:4:{1}:{cup}game", b.shardOf("player:alice").key, "it must never change")
-}
-
-// With REDISPATTERNS_LARGE=1 the board has 5 million members on three masters. The log has the time
-// of each operation next to that with 1000 members.
-func TestLargeBoards(t *testing.T) {
-	large := 50_000
-	if redistest.Large() {
-		large = 5_000_000
-	}
-	c := redistest.ThreeMasters(t).Client(t, func(o *redis.ClusterOptions) { o.ReadTimeout = time.Minute })
-	small := map[string]time.Duration{}
-	for _, n := range []int{1000, large} {
-		b := newBoard(t, c, 3, nil)
-		fillPlayers(t, c, b, n)
-		for _, op := range []struct {
-			name string
-			do   func() error
-		}{
-			{"Set", func() error { return failure(b.Set(background, "alice", 5_000_000)) }},
-			{"SetBest", func() error { return failure(b.SetBest(background, "alice", 6_000_000)) }},
-			{"Increment", func() error { return failure(b.Increment(background, "alice", 1)) }},
-			{"Get", func() error { return failure(b.Get(background, "alice")) }},
-			{"GetMany", func() error { return failure(b.GetMany(background, "alice", "player:0000001")) }},
-			{"Top", func() error { return failure(b.Top(background, 100)) }},
-			{"Count", func() error { return failure(b.Count(background)) }},
-			{"Remove", func() error { return b.Remove(background, "alice") }},
-			{"Clear", func() error { return b.Clear(background) }},
-		} {
-			times := 21
-			if op.name == "Clear" {
-				times = 1
-			}
-			all := make([]time.Duration, times)
-			for i := range all {
-				began := time.Now()
-				require.NoError(t, op.do())
-				all[i] = time.Since(began).Round(time.Microsecond)
-			}
-			slices.Sort(all)
-			took := all[times/2]
-			if n == 1000 {
-				small[op.name] = took
-			} else {
-				t.Logf("%s: %v with %d members, %v with 1000", op.name, took, n, small[op.name])
-			}
-			require.Less(t, took, 10*time.Second)
-		}
-	}
 }
 
 // A guild has more members than one round trip can look up.

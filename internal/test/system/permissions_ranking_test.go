@@ -1,7 +1,10 @@
 package system_test
 
+//lint:file-ignore SA1019 Deprecated methods need permissions too.
+
 import (
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/redispatterns/redispatterns"
@@ -34,6 +37,7 @@ func boards(c *calls, client redispatterns.Client) {
 	c.did("sharded.GetMany", err)
 	_, err = b.Top(c.ctx, 3)
 	c.did("sharded.Top", err)
+	mergeInChunks(c, client)
 	knows[ranking.Leaderboard](c)
 	knows[ranking.Windows](c)
 }
@@ -52,7 +56,7 @@ func useBoard(c *calls, b *ranking.Leaderboard, ties ranking.Ties) {
 		did("Increment", err)
 		_, err = b.SetBest(c.ctx, member, 2)
 		did("SetBest", err)
-		_, err = b.IncrementOnce(c.ctx, member, 1, redistest.ID())
+		_, err = b.IncrementOnce(c.ctx, member, 1, "op")
 		did("IncrementOnce", err)
 	}
 	did("SetMany", b.SetMany(c.ctx, map[string]float64{"alice": 5, "bob": 5}))
@@ -68,6 +72,22 @@ func useBoard(c *calls, b *ranking.Leaderboard, ties ranking.Ties) {
 	did("Around", err)
 	_, err = b.Between(c.ctx, 0, 10, 3)
 	did("Between", err)
+	did("IncrementMany", b.IncrementMany(c.ctx, map[string]float64{"alice": 1, "bob": 1}))
+	did("Replace", b.Replace(c.ctx, b.All(c.ctx)))
+	_, err = b.RankOf(c.ctx, 1)
+	did("RankOf", err)
+	_, err = b.CountBetween(c.ctx, 0, 10)
+	did("CountBetween", err)
+	_, err = b.Best(c.ctx, "alice", 1)
+	did("Best", err)
+	_, err = b.BestMany(c.ctx, ranking.MemberScore{Member: "alice", Score: 1})
+	did("BestMany", err)
+	_, err = b.ByScore(c.ctx, 0, 10, 3)
+	did("ByScore", err)
+	_, err = b.Page(c.ctx, 1, 3)
+	did("Page", err)
+	_, err = b.Trim(c.ctx, 2)
+	did("Trim", err)
 	_, err = b.Count(c.ctx)
 	did("Count", err)
 	for range 2 { // the second call finds rows that have moved
@@ -86,6 +106,21 @@ func useBoard(c *calls, b *ranking.Leaderboard, ties ranking.Ties) {
 		did("Merge", b.Merge(c.ctx, ranking.Max, b))
 	}
 	did("Clear", b.Clear(c.ctx))
+	_, err = b.IncrementOnce(c.ctx, "alice", 1, "op") // replayed
+	did("IncrementOnce", err)
+}
+
+func mergeInChunks(c *calls, client redispatterns.Client) {
+	tag, scores := "{"+redistest.ID()+"}", map[string]float64{}
+	for i := range 700 {
+		scores[strconv.Itoa(i)] = 1
+	}
+	source, err := ranking.New(client, tag+"source", nil)
+	c.did("New", err)
+	target, err := ranking.New(client, tag+"target", nil)
+	c.did("New", err)
+	c.did("Leaderboard.SetMany", source.SetMany(c.ctx, scores))
+	c.did("Leaderboard.Merge", target.Merge(c.ctx, ranking.Sum, source, source, source))
 }
 
 func useWindows(c *calls, w *ranking.Windows) {
@@ -98,6 +133,8 @@ func useWindows(c *calls, w *ranking.Windows) {
 	c.did("Windows.IncrementOnce", err)
 	_, err = w.SetBest(c.ctx, now, "alice", 9)
 	c.did("Windows.SetBest", err)
+	_, err = w.Best(c.ctx, now, "alice", 9)
+	c.did("Windows.Best", err)
 	_, err = w.Get(c.ctx, "alice")
 	c.did("Windows.Get", err)
 	c.did("Windows.Remove", w.Remove(c.ctx, "alice"))

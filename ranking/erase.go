@@ -1,0 +1,113 @@
+package ranking
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redispatterns/redispatterns/ranking/internal/check"
+)
+
+// drift is how far the estimated time of Redis may be off.
+const drift = time.Minute
+
+// Remove removes members from all windows that still exist, including those that were written with
+// another Keep, Location or WeekStart, or for a Period that w does not have.
+func (w *Windows) Remove(ctx context.Context, members ...string) error {
+	if len(members) == 0 {
+		return nil
+	}
+	if slices.Contains(members, "") {
+		return w.wrap("remove", check.ErrEmptyMember)
+	}
+	return w.wrap("remove", w.erase(ctx, members))
+}
+
+// erase begins with the windows that the options imply, because earlier releases keep no index. The
+// same round trip reads the index, which usually has no others.
+func (w *Windows) erase(ctx context.Context, members []string) error {
+	now, err := w.time(ctx, time.Time{})
+	if err != nil {
+		return err
+	}
+	var boards []*board
+	for _, window := range w.windows {
+		boards = append(boards, w.kept(window, now)...)
+	}
+	visited := map[string]bool{}
+	from := strconv.FormatInt(now.Add(-drift).UnixMilli(), 10)
+	for len(boards) > 0 || from != "" {
+		listed, err := w.removeAll(ctx, boards, members, from)
+		if err != nil {
+			return err
+		}
+		for _, b := range boards {
+			visited[b.indexName()] = true
+		}
+		boards, from = nil, ""
+		for pair := range slices.Chunk(listed, 2) {
+			if !visited[pair[0]] {
+				boards = append(boards, w.indexedBoard(pair[0]))
+			}
+		}
+		if len(listed) == 2*maxBatch { // the next page begins with the last expiry, which a few windows can share
+			from = listed[len(listed)-1]
+		}
+	}
+	return nil
+}
+
+// kept returns the boards of a window that can have members: the next one, the current one, and
+// those before that have not expired.
+func (w *Windows) kept(window Window, now time.Time) []*board {
+	if window.Period == AllTime {
+		return []*board{w.boardAt(window, now)}
+	}
+	var boards []*board
+	for at := window.span(now.Add(drift)).end; ; {
+		b := w.newBoard(window, at)
+		if b.expires < now.Add(-drift).UnixMilli() {
+			return boards
+		}
+		boards = append(boards, b)
+		if rest := w.afterNewYear(b); rest != nil {
+			boards = append(boards, rest)
+		}
+		at = b.span.begin.Add(-1)
+	}
+}
+
+// removeAll removes members from boards, not too many at once. Unless from is empty, it returns a page
+// of the index: the names and expiries of windows that expire at that time or later.
+func (s *store) removeAll(ctx context.Context, boards []*board, members []string, from string) ([]string, error) {
+	if len(boards) == 0 {
+		return s.remove(ctx, nil, nil, from)
+	}
+	var listed []string
+	for boards := range slices.Chunk(boards, maxBatch) {
+		for members := range slices.Chunk(members, maxBatch/len(boards)) {
+			reply, err := s.remove(ctx, boards, members, from)
+			if err != nil {
+				return nil, err
+			}
+			listed, from = append(listed, reply...), ""
+		}
+	}
+	return listed, nil
+}
+
+func (s *store) remove(ctx context.Context, boards []*board, members []string, from string) ([]string, error) {
+	keys := writeKeysOf(boards)
+	if from != "" || slices.ContainsFunc(boards, (*board).isTimed) {
+		keys = append(keys, s.index)
+	}
+	args := append(make([]any, 0, 3+len(boards)+len(members)), s.order, s.ties, from)
+	for _, b := range boards {
+		args = append(args, b.indexName())
+	}
+	for _, member := range members {
+		args = append(args, member)
+	}
+	return s.run(ctx, removeScript, len(boards), keys, args...)
+}

@@ -1,0 +1,22 @@
+-- load.lua is a step of stage.lua that adds the caller's entries. After the last of them it cuts the
+-- staged board to its size and swaps it in.
+--
+-- ARGV[12]  1 if no more entries follow, else 0
+-- ARGV[13]...  pairs of a score and a member
+--
+-- Returns {'done'}, or {'more'} if another step is needed. Error: NOPERSIST.
+
+local is_last, first = ARGV[12] == '1', 13
+if step == 1 and not is_last and not may_stage() then return redis.error_reply('NOPERSIST denied') end
+if staged.distinct or own_mark then
+  for p = first, #ARGV, 2 do
+    local score, member = ARGV[p], ARGV[p + 1]
+    local name, old = lookup(staged, member)
+    put(staged, member, name, old, score)
+  end
+elseif ARGV[first] then
+  call('ZADD', staged.key, unpack(ARGV, first))
+end
+-- A later entry can change a score, so nothing is cut before the end.
+if not is_last or cut(staged, size, batch) == batch then return checkpoint('more') end
+return swap()

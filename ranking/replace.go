@@ -1,0 +1,56 @@
+package ranking
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+)
+
+// maxChunkBytes ends a chunk of long members before it has maxBatch of them.
+const maxChunkBytes = 1 << 20
+
+// Replace replaces the content of b with entries. It loads them in chunks, in constant memory, and then
+// swaps them in atomically: readers see the old board or the new one. Scores that are written to b
+// before the swap are lost with the old board, and operations of IncrementOnce stay counted.
+//
+// Entry.Rank is ignored. For a repeated member the last entry stands, and with EarliestFirst the order
+// of the entries decides ties. Without entries the board becomes empty. The iterator may pause for up
+// to an hour per 1000 entries.
+//
+// An error, also one from the iterator, leaves the board as it was. Only after ErrNoReply may it be
+// either the old or the new one.
+//
+// With the writers of src stopped, dst.Replace(ctx, src.All(ctx)) copies a board to any server. The two
+// may have different options, and even the same name.
+func (b *Leaderboard) Replace(ctx context.Context, entries iter.Seq2[Entry, error]) error {
+	return b.wrap("replace", b.replace(ctx, entries))
+}
+
+func (b *Leaderboard) replace(ctx context.Context, entries iter.Seq2[Entry, error]) error {
+	if entries == nil {
+		return errors.New("entries is nil")
+	}
+	target, err := b.locateForWrite(ctx)
+	if err != nil {
+		return err
+	}
+	st := b.newStage(target)
+	defer st.close(ctx)
+	var pairs []any
+	var count, bytes int
+	for e, err := range entries {
+		count++
+		if err := firstError(err, ctx.Err(), checkScore(e.Member, e.Score)); err != nil {
+			return fmt.Errorf("%w (entry %d)", err, count)
+		}
+		if len(pairs) == 2*maxBatch || bytes >= maxChunkBytes {
+			if err := st.load(ctx, pairs); err != nil {
+				return err
+			}
+			pairs, bytes = pairs[:0], 0
+		}
+		pairs, bytes = append(pairs, formatScore(e.Score), e.Member), bytes+len(e.Member)
+	}
+	return st.commit(ctx, pairs)
+}

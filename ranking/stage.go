@@ -1,0 +1,92 @@
+package ranking
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/script"
+)
+
+// A stage holds the new content of a board until it is complete. See stage.lua.
+type stage struct {
+	*store
+	target    *board
+	token     string
+	temporary script.Keys
+	steps     int  // that have succeeded
+	hasKeys   bool // Redis may have temporary keys
+}
+
+// discardTime is how long a call may continue after its context is done, to delete temporary keys.
+const discardTime = time.Second
+
+func (s *store) newStage(target *board) *stage {
+	token := rand.Text()
+	key := s.keyOf("staged") + ":" + token
+	return &stage{
+		store: s, target: target, token: token,
+		temporary: script.Keys{key, key + ":scores", key + ":numbers", key + ":progress"},
+	}
+}
+
+// send runs a script as the next step. The keys and arguments follow those of stage.lua.
+func (st *stage) send(
+	ctx context.Context, client *rediscall.Client, sc *script.Script, keys script.Keys, args []any,
+) ([]string, error) {
+	keys = slices.Concat(st.target.writeKeys, script.Keys{st.target.readKeys[versionKey], st.index}, st.temporary, keys)
+	args = append(st.target.appendWindow([]any{st.order, st.ties, st.ttl, st.size, st.token, st.steps + 1}), args...)
+	reply, err := sc.Strings(ctx, client, script.AnyLength, keys, args...)
+	if err == nil && len(reply) == 0 {
+		err = badReply(reply)
+	}
+	return reply, err
+}
+
+// fill runs a step that is not the last, and returns its reply.
+func (st *stage) fill(ctx context.Context, sc *script.Script, keys script.Keys, args []any) (string, error) {
+	st.hasKeys = true
+	reply, err := st.send(ctx, st.client, sc, keys, args)
+	if err != nil {
+		return "", err
+	}
+	st.steps++
+	return reply[0], nil
+}
+
+// load adds pairs of a score and a member.
+func (st *stage) load(ctx context.Context, pairs []any) error {
+	_, err := st.fill(ctx, loadScript, nil, append([]any{0}, pairs...))
+	return err
+}
+
+// commit adds the last pairs and swaps the content in. Cutting it to MaxSize can take several steps.
+func (st *stage) commit(ctx context.Context, pairs []any) error {
+	for ; ; pairs = nil {
+		reply, err := st.send(ctx, st.client, loadScript, nil, append([]any{1}, pairs...))
+		if err != nil && !rediscall.IsReply(err) && !rediscall.IsUnsent(err) {
+			return fmt.Errorf("%w: %w", ErrNoReply, err)
+		}
+		if err != nil || reply[0] == "done" {
+			return err
+		}
+		st.steps++
+	}
+}
+
+// close deletes the temporary keys.
+func (st *stage) close(ctx context.Context) {
+	if st.hasKeys {
+		st.discard(ctx, append(script.Keys{st.target.key}, st.temporary...))
+	}
+}
+
+// discard deletes all keys but the first, even if ctx is done. If that fails, they expire.
+func (s *store) discard(ctx context.Context, keys script.Keys) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTime)
+	defer cancel()
+	_, _ = scratchScript.Int(ctx, s.client, keys, s.order, s.ties, "delete")
+}
