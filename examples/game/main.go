@@ -11,16 +11,20 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
 type game struct {
-	rdb    *redis.Client
+	rdb    redis.UniversalClient
 	scores *ranking.Windows
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	g, err := newGame(rdb)
 	if err != nil {
 		log.Fatal(err)
@@ -30,7 +34,7 @@ func main() {
 	}
 }
 
-func newGame(rdb *redis.Client) (game, error) {
+func newGame(rdb redis.UniversalClient) (game, error) {
 	tokyo, err := time.LoadLocation("Asia/Tokyo")
 	if err != nil {
 		return game{}, err
@@ -48,10 +52,10 @@ func (g game) play(ctx context.Context) error {
 	return errors.Join(
 		g.join(ctx, "player:1", "Alice"),
 		g.join(ctx, "player:2", "Bob"),
-		g.finish(ctx, "player:2", 90, "match:9000"),
-		g.finish(ctx, "player:1", 120, "match:9001"),
-		g.finish(ctx, "player:1", 120, "match:9001"), // reported twice, counted once
-		g.showTop(ctx),
+		finish(ctx, g.scores, "player:2", 90, "match:9000"),
+		finish(ctx, g.scores, "player:1", 120, "match:9001"),
+		finish(ctx, g.scores, "player:1", 120, "match:9001"), // reported twice, counted once
+		showTop(ctx, g.rdb, g.scores.Board(ranking.AllTime)),
 		g.showFriends(ctx, "player:1", "player:2", "player:3"),
 		g.showNeighbors(ctx, "player:2"),
 		g.awardPrizes(ctx, time.Now()),
@@ -59,8 +63,8 @@ func (g game) play(ctx context.Context) error {
 }
 
 // finish adds the points of a match. It may be called twice for the same match.
-func (g game) finish(ctx context.Context, player string, points float64, match string) error {
-	updates, err := g.scores.IncrementOnce(ctx, time.Now(), player, points, match)
+func finish(ctx context.Context, scores *ranking.Windows, player string, points float64, match string) error {
+	updates, err := scores.IncrementOnce(ctx, time.Now(), player, points, match)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
@@ -12,8 +14,8 @@ func (g game) join(ctx context.Context, player, name string) error {
 	return g.rdb.HSet(ctx, "names", player, name).Err()
 }
 
-func (g game) showTop(ctx context.Context) error {
-	entries, err := g.scores.Board(ranking.AllTime).Top(ctx, 10)
+func showTop(ctx context.Context, rdb redis.UniversalClient, board *ranking.Leaderboard) error {
+	entries, err := board.Top(ctx, 10)
 	if err != nil || len(entries) == 0 {
 		return err
 	}
@@ -21,7 +23,7 @@ func (g game) showTop(ctx context.Context) error {
 	for i, e := range entries {
 		players[i] = e.Member
 	}
-	names, err := g.rdb.HMGet(ctx, "names", players...).Result()
+	names, err := rdb.HMGet(ctx, "names", players...).Result()
 	if err != nil {
 		return err
 	}
