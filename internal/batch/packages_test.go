@@ -77,10 +77,11 @@ func batchesLimits(t *testing.T, c redispatterns.Client, w *wire) {
 	}
 }
 
+type visitor struct {
+	Name string `redis:"name"`
+}
+
 func batchesSessions(t *testing.T, c redispatterns.Client, w *wire) {
-	type visitor struct {
-		Name string `redis:"name"`
-	}
 	store := redistest.Must[*session.Store[visitor]](t)(session.New[visitor](c, nil))
 	var tokens [callers]string
 	w.shares(t, "evalsha", func(i int) {
