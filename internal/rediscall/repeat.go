@@ -46,6 +46,9 @@ func repeat[T any](
 		case isContextError(err):
 			return none, cmp.Or(cause, error(unsentError{err}))
 		case !repeatable && !temporary && !unsent:
+			if isDisconnect(err) {
+				c.discardDeadConns(ctx, key)
+			}
 			return none, unknownError{err}
 		case sent && unsent:
 			err = sentError{err}
@@ -56,6 +59,17 @@ func repeat[T any](
 			return none, err
 		}
 		cause = err
+	}
+}
+
+// discardDeadConns tries the idle connections to the server of key until one works. Otherwise each
+// dead one would cost another call that cannot be retried. Every ACL allows HELLO.
+func (c *Client) discardDeadConns(ctx context.Context, key string) {
+	server, idle := topology.IdleConns(ctx, c.Redis, key)
+	for range idle {
+		if !isDisconnect(server.Process(ctx, noRetry{redis.NewCmd(ctx, "hello")})) {
+			return
+		}
 	}
 }
 
@@ -95,7 +109,7 @@ func (s *schedule) wait(ctx context.Context, err error) bool {
 // Those attempts say nothing about the server's health, so they need no pause and do not count.
 func (s *schedule) poolMayBeDead(ctx context.Context) bool {
 	if s.disconnects == 0 {
-		s.idleConns = topology.IdleConns(ctx, s.client, s.key)
+		_, s.idleConns = topology.IdleConns(ctx, s.client, s.key)
 	}
 	s.disconnects++
 	return s.disconnects <= s.idleConns

@@ -181,17 +181,24 @@ func TestPoolOfDeadConnections(t *testing.T) {
 				return conns[len(conns)-1], err
 			}
 		})
-		redistest.FillPool(t, rdb, 50)
-		for _, conn := range conns {
-			conn.dead = true
+		killPool := func() {
+			redistest.FillPool(t, rdb, 50)
+			for _, conn := range conns {
+				conn.dead = true
+			}
 		}
-		_, err := count.NoRetry().Int(t.Context(), client(t, rdb), script.Keys{"k"})
-		require.True(t, rediscall.IsUnknown(err), "%v", err)
-		began := time.Now()
-		n, err := count.Int(t.Context(), client(t, rdb), script.Keys{"k"})
+		ctx, c, key, began := t.Context(), client(t, rdb), script.Keys{"k"}, time.Now()
+		killPool()
+		_, err := count.Int(ctx, c, key)
 		require.NoError(t, err)
-		require.EqualValues(t, 1, n)
 		require.Less(t, time.Since(began), 50*time.Millisecond)
+
+		killPool()
+		_, err = count.NoRetry().Int(ctx, c, key)
+		require.True(t, rediscall.IsUnknown(err), "%v", err)
+		n, err := count.NoRetry().Int(ctx, c, key)
+		require.NoError(t, err, "only one call fails")
+		require.EqualValues(t, 2, n)
 	})
 }
 

@@ -65,21 +65,22 @@ func ObeysDeadlines(c Client) bool {
 	return settings.ContextTimeoutEnabled && !settings.NoDeadlines
 }
 
-// IdleConns returns the number of idle connections to the server that has a key, or 0 if c cannot tell.
-func IdleConns(ctx context.Context, c Client, key string) int {
+// IdleConns returns the client of the server that has a key, and the number of its idle connections.
+// The number is 0 if c cannot tell.
+func IdleConns(ctx context.Context, c Client, key string) (server Client, idle int) {
+	server = c
 	if find := ServerOf(c); find != nil {
 		var err error
-		if c, err = find(ctx, key); err != nil {
-			return 0
+		if server, err = find(ctx, key); err != nil {
+			return c, 0
 		}
 	}
-	pooled, ok := c.(interface{ PoolStats() *redis.PoolStats })
-	if !ok {
-		return 0
+	if pooled, ok := server.(interface{ PoolStats() *redis.PoolStats }); ok {
+		stats := pooled.PoolStats()
+		idle = int(stats.IdleConns)
+		if stats.PipelineStats != nil {
+			idle += int(stats.PipelineStats.IdleConns)
+		}
 	}
-	stats := pooled.PoolStats()
-	if stats.PipelineStats != nil {
-		return int(stats.IdleConns + stats.PipelineStats.IdleConns)
-	}
-	return int(stats.IdleConns)
+	return server, idle
 }
