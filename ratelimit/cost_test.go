@@ -3,7 +3,6 @@ package ratelimit_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,24 +10,20 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-// costs are the allocations of a decision on a client that ends a call with its context. By hand,
-// an INCR costs 6. A context that can be canceled, but has no deadline before Options.Timeout,
-// costs 5 more: go-redis calls its Done for each command, so it needs a context of its own.
+// costs are the budgets for the allocations of a decision with a fresh context: two more than measured.
 var costs = map[string]struct{ allowed, denied, looked float64 }{
-	"fixed window":    {12, 12, 13},
-	"sliding window":  {16, 14, 16},
-	"sliding counter": {15, 13, 15},
-	"token bucket":    {14, 13, 13},
-	"rules":           {22, 19, 22},
-	"rule of bucket":  {19, 18, 19},
+	"fixed window":    {24, 27, 27}, // a denial needs three fewer during a flood
+	"sliding window":  {29, 28, 28},
+	"sliding counter": {28, 27, 27},
+	"token bucket":    {29, 28, 28},
+	"rules":           {30, 29, 29},
+	"rule of bucket":  {30, 29, 29},
 }
 
 func TestCosts(t *testing.T) {
 	if redistest.Race {
 		t.Skip("allocations are not counted under the race detector")
 	}
-	soon, cancel := context.WithTimeout(ctx, 50*time.Second)
-	defer cancel()
 	for name, build := range algorithms {
 		most, ok := costs[name]
 		require.True(t, ok, name)
@@ -44,7 +39,9 @@ func TestCosts(t *testing.T) {
 		}{
 			{"allowed", most.allowed, free.Allow, key}, {"denied", most.denied, tight.Allow, full}, {"looked", most.looked, free.Peek, key},
 		} {
-			got := redistest.Allocs(t, func() error { _, err := call.run(soon, call.key); return err })
+			got := redistest.Allocs(t, func() error {
+				return redistest.Fresh(func(ctx context.Context) error { return second(call.run(ctx, call.key)) })
+			})
 			if got > call.most {
 				t.Errorf("%s, %s: %v allocations, at most %v", name, call.name, got, call.most)
 			}
@@ -72,7 +69,7 @@ func TestDenyCacheCosts(t *testing.T) {
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	c := client(t, redistest.Real(t))
-	for name, most := range map[string]int64{"token bucket": 100, "sliding counter": 120, "fixed window": 120, "sliding window": 128 * 25} {
+	for name, most := range map[string]int64{"token bucket": 130, "sliding counter": 120, "fixed window": 120, "sliding window": 128 * 25} {
 		prefix := redistest.ID()
 		take(t, must(t)(algorithms[name](c, "x", perCentury(1_000_000), &ratelimit.Options{Prefix: prefix})), "user42", 128)
 		keys := c.Keys(ctx, prefix+"*").Val()
@@ -91,7 +88,7 @@ func BenchmarkAllow(b *testing.B) {
 			l, key := must(b)(build(redistest.Real(b).Client(b, obeys, unhurried), "x", limit, nil)), redistest.ID()
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := l.Allow(ctx, key); err != nil {
+				if err := redistest.Fresh(func(ctx context.Context) error { return second(l.Allow(ctx, key)) }); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -106,7 +103,9 @@ func BenchmarkDenied(b *testing.B) {
 			take(b, l, key, 10)
 			b.ReportAllocs()
 			for b.Loop() {
-				if r, err := l.Allow(ctx, key); err != nil || r.Allowed {
+				var r ratelimit.Result
+				err := redistest.Fresh(func(ctx context.Context) (err error) { r, err = l.Allow(ctx, key); return err })
+				if err != nil || r.Allowed {
 					b.Fatal(r, err)
 				}
 			}
@@ -119,7 +118,7 @@ func BenchmarkByHand(b *testing.B) {
 	c, key := redistest.Real(b).Client(b, obeys, unhurried), redistest.ID()
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := c.Incr(ctx, key).Err(); err != nil {
+		if err := redistest.Fresh(func(ctx context.Context) error { return c.Incr(ctx, key).Err() }); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -15,16 +15,13 @@ type counter struct {
 	slides      bool
 }
 
-// wait returns how long n more events have to wait. n is at most the limit. slidingcounter.lua and
-// rules.lua decide by the same formula, so change it there too. NewSlidingCounter returns the wait from
-// its script, NewRules and FailLocal return this one.
+// wait returns how long n more events have to wait. n is at most the limit. counter.lua decides by
+// the same formula, so change it there too.
 func (c counter) wait(n int, now int64) int64 {
 	length, room := c.stop-c.start, c.limit-c.used-n
 	switch {
-	case room >= c.last:
-		return 0
-	case room >= 0 && !c.slides:
-		return max(c.start-now, 0) // until then the window before counts
+	case room >= c.last || (room >= 0 && !c.slides):
+		return max(c.start-now, 0) // nothing overtakes a reserved window
 	case room >= 0:
 		return max(c.stop-now-covers(length, c.last, room), 0)
 	case !c.slides || c.limit-n >= c.used:
@@ -43,7 +40,7 @@ func (c counter) remaining(now int64) int {
 	last := 0
 	switch {
 	case c.start > now:
-		last = c.last
+		return 0
 	case c.slides:
 		last = int(float64(c.last) * float64(c.stop-now) / float64(c.stop-c.start))
 	}
@@ -65,27 +62,3 @@ func (c counter) ruleResult(n int, now int64) RuleResult {
 }
 
 func micros(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
-
-// add counts n events at a time that is not before the window.
-func (c *counter) add(n int, at int64) {
-	if length := c.stop - c.start; at >= c.stop {
-		c.last = c.used
-		if at >= c.stop+length {
-			c.last = 0
-		}
-		c.used = 0
-		c.start = at - (at-c.start)%length
-		c.stop = c.start + length
-	}
-	c.used += n
-}
-
-// correct adds n, which may be negative, to the events of an earlier time.
-func (c *counter) correct(n int, at int64) {
-	switch {
-	case at >= c.start:
-		c.used = max(c.used+n, 0)
-	case at >= c.start-(c.stop-c.start):
-		c.last = max(c.last+n, 0)
-	}
-}

@@ -53,7 +53,7 @@ func (c *denyCache) lock(key string) *denials {
 // get returns a denial of the same request. If it should be confirmed, one caller gets nothing and
 // asks Redis, and the others continue with what is known.
 func (c *denyCache) get(req request) (Result, bool) {
-	if c == nil || req.patience != 0 {
+	if c == nil || req.purpose != allowing {
 		return Result{}, false
 	}
 	d := c.lock(req.key)
@@ -108,7 +108,7 @@ func (c *denyCache) now(key string) moment {
 
 // put remembers a denial, unless the key was forgotten since Redis was asked.
 func (c *denyCache) put(req request, r Result, asked moment) {
-	if c == nil || req.patience != 0 {
+	if c == nil || req.purpose != allowing {
 		return
 	}
 	d := c.lock(req.key)

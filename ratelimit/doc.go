@@ -1,5 +1,4 @@
-// Package ratelimit limits how often something may happen, across any number of
-// servers.
+// Package ratelimit provides distributed rate limiters on Redis, with net/http middleware.
 //
 //	logins, err := ratelimit.NewSlidingWindow(client, "login", ratelimit.PerMinute(5), nil)
 //	...
@@ -9,23 +8,43 @@
 //	case !result.Allowed: // try again after result.RetryAfter
 //	}
 //
-// Denied events are not counted. Redis keeps the time, so the servers' clocks may
-// differ.
+// Each decision is atomic and usually takes one round trip. Denied events are not counted.
+// Redis keeps the time, so clock skew between your servers does not matter.
 //
 // # Choosing an algorithm
 //
 // [NewFixedWindow] counts events per minute, day or month. It is the cheapest, and the
 // right choice for quotas, but can allow twice the limit around the end of a window.
 //
-// [NewSlidingWindow] is exact, but needs memory for each event. Use it for small limits
-// that must hold, such as login attempts.
+// [NewSlidingWindow] keeps a sliding window log. It is exact, but needs memory for each
+// event. Use it for small limits that must hold, such as login attempts.
 //
-// [NewSlidingCounter] is an approximation that needs little memory. Use it for large
+// [NewSlidingCounter] approximates a sliding window in constant memory. Use it for large
 // limits.
 //
-// [NewTokenBucket] allows bursts and then a steady rate.
+// [NewTokenBucket] allows bursts and then a steady rate. It uses GCRA, the generic cell rate
+// algorithm, which stores the time at which the bucket will be full.
 //
-// [NewRules] applies several limits at once.
+// [NewRules] applies several limits to one key, and [AllowAll] combines different keys.
+//
+// # Changing limits
+//
+// A limit may change at any time: by a deployment, [Options.LimitFor] or [Limiter.WithLimit].
+// With new Events or Burst, what was used stays used. A new period or algorithm counts
+// separately and leaves the old count alone. [ParseLimit] and [Spec] read limits from
+// configuration, and [Limit.StartingAt] aligns a quota to a billing date.
+//
+// # HTTP
+//
+// [Limiter.Middleware] limits incoming requests by [ClientIP], [HeaderIP] or your own key, and
+// [MiddlewareOptions.DryRun] tries a limit without enforcing it. [Limiter.Wait] throttles
+// outgoing calls.
+//
+// # Failures
+//
+// An outage is an error, [ErrUnavailable] or [ErrNoReply], unless [Options.OnFailure] says to
+// fail open, fail closed or count locally. A circuit breaker keeps callers from waiting for a
+// dead server.
 //
 // The guide shows a program for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/rate-limits.md

@@ -22,3 +22,10 @@ func Remembered(l *Limiter) (n int) {
 
 // Counted returns the Redis key in which an event was counted.
 func Counted(r Result) string { return r.event.record.key }
+
+// Lines returns for how many keys l remembers waiters.
+func Lines(l *Limiter) int {
+	l.queue.mu.Lock()
+	defer l.queue.mu.Unlock()
+	return len(l.queue.lines)
+}

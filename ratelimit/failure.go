@@ -25,7 +25,7 @@ const closedRetry = time.Second
 // FailClosed. If the caller's deadline passes, Redis has failed.
 func (l *Limiter) decideWithoutRedis(ctx context.Context, req request, cause error) (Result, error) {
 	policy := l.opts.OnFailure
-	if errors.Is(cause, errUse) || errors.Is(ctx.Err(), context.Canceled) || policy == FailClosed && req.patience > 0 {
+	if errors.Is(cause, errUse) || errors.Is(ctx.Err(), context.Canceled) || (policy == FailClosed && req.purpose == waiting) {
 		policy = FailWithError
 	}
 	var d decision
@@ -34,15 +34,13 @@ func (l *Limiter) decideWithoutRedis(ctx context.Context, req request, cause err
 		return Result{}, cause
 	case FailLocal:
 		d = l.local.decide(req.orPeek())
-	default:
-		all := make([]RuleResult, len(req.limits)) // nothing is known to remain
-		for i, limit := range req.limits {
-			all[i].Limit = limit.size()
-			if policy == FailClosed {
-				all[i].RetryAfter = closedRetry
-			}
-		}
-		d = combine(l.rules, req.limits, all)
+	case FailOpen:
+		d = l.blindDecision(req, 0)
+	case FailClosed:
+		d = l.blindDecision(req, closedRetry)
+	}
+	if l.opts.Observe == nil {
+		l.store.log.tookOver(ctx, policy, cause)
 	}
 	r := l.result(req, d)
 	if r.event != nil {
@@ -50,4 +48,13 @@ func (l *Limiter) decideWithoutRedis(ctx context.Context, req request, cause err
 	}
 	r.Source, r.cause = FromFailurePolicy, cause
 	return r, nil
+}
+
+// blindDecision returns a decision without the counts of the key: nothing is known to remain.
+func (l *Limiter) blindDecision(req request, wait time.Duration) decision {
+	all := make([]RuleResult, len(req.limits))
+	for i, limit := range req.limits {
+		all[i] = RuleResult{Limit: limit.size(), RetryAfter: wait}
+	}
+	return combine(l.rules, req.limits, all)
 }

@@ -2,6 +2,7 @@ package ratelimit_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ func TestLostReply(t *testing.T) {
 				require.True(t, r.Allowed)
 			} else {
 				require.ErrorContains(t, err, "outcome unknown")
+				require.ErrorIs(t, err, ratelimit.ErrNoReply)
 				require.Equal(t, ratelimit.Result{}, r)
 			}
 			c.lose(1)
@@ -123,16 +125,21 @@ func TestKeyOfAnotherType(t *testing.T) {
 			func() error { return c.ZAdd(ctx, key, redis.Z{Member: "abc"}).Err() },
 			func() error { return c.Set(ctx, key, "abc", 0).Err() },
 		} {
-			require.NoError(t, c.Del(ctx, key).Err())
+			require.NoError(t, c.Del(ctx, c.Keys(ctx, "*"+id+"*").Val()...).Err())
 			require.NoError(t, put())
 			kind := c.Type(ctx, key).Val()
 			for op, call := range everyCall(l, id) {
+				if kind == "hash" && own != "hash" && !strings.Contains(t.Name(), "fixed_window") {
+					require.NoError(t, call(ctx), "it may be from NewRules")
+					continue
+				}
 				if kind == own && (op == "reset" || kind == "zset") {
 					continue // it may be a limiter's
 				}
 				err := call(ctx)
-				require.ErrorContains(t, err, key, op)
+				require.NotErrorIs(t, err, ratelimit.ErrUnavailable, op)
 				require.ErrorContains(t, err, "not that of this limiter", op)
+				require.NotContains(t, err.Error(), id, op)
 			}
 			require.Equal(t, kind, c.Type(ctx, key).Val())
 		}
@@ -280,6 +287,8 @@ func TestBadArguments(t *testing.T) {
 		}
 		for want, opts := range map[string]*ratelimit.Options{
 			"Options.Timeout is -1s": {Timeout: -time.Second}, "Options.DenyCache is -1": {DenyCache: -1}, "Options.OnFailure is 4": {OnFailure: 4},
+			"Options.BlockFor is -1s": {BlockFor: -time.Second}, "Options.BlockFor is 15ns": {BlockFor: 15}, "Options.MaxWait is -1s": {MaxWait: -time.Second},
+			"Options.Namespace and Options.Prefix": {Namespace: "a:", Prefix: "b:"},
 		} {
 			_, err := build(c, "x", ratelimit.PerSecond(1), opts)
 			require.ErrorContains(t, err, want)

@@ -2,73 +2,224 @@ package ratelimit
 
 import (
 	"context"
+	"errors"
+	"hash/maphash"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/clock"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/script"
 )
 
 // NewFixedWindow returns a Limiter that counts events per window: a minute, a day or a
 // month.
 func NewFixedWindow(client redispatterns.Client, name string, limit Limit, opts *Options) (*Limiter, error) {
 	return newLimiter(client, name, oneRule(FixedWindow, limit, opts), opts, func(s *store) algorithm {
-		s.recent = newRecent()
-		return &fixedWindow{store: s, clock: clock.New(s.client)}
+		return &fixedWindow{store: s, clock: clock.New(s.client), recent: newRecent(), floods: floods{seed: maphash.MakeSeed()}}
 	})
 }
 
 // A fixedWindow has a counter for each window. The clock selects the window.
 type fixedWindow struct {
 	*store
-	clock *clock.Clock
-	last  lastWindow
+	clock  *clock.Clock
+	last   lastWindow
+	recent *recent
+	floods floods
 }
+
+// latest is how late a command may arrive, for example because Redis was paused. After the window, an
+// INCRBY would create a counter without a TTL, so near the end the script counts.
+const latest = 10 * time.Second
+
+// slack is how much longer the counter of a window lives than the window, for processes whose
+// estimate of the time is late.
+const slack = time.Second
 
 func (f *fixedWindow) check(_ int, limit Limit) error { return limit.check(false) }
 
+// A windowCount is how a request stands in one window.
+type windowCount struct {
+	used     int
+	fits     bool
+	reserved bool // waiters may have gone on to the next window
+}
+
+// decide looks for the first window with room for the events, and counts them if it is within maxWait.
 func (f *fixedWindow) decide(ctx context.Context, req request) (decision, error) {
 	now, err := f.now(ctx, f.clock)
 	if err != nil {
 		return decision{}, err
 	}
-	for w := f.last.at(req.limits[0], now); ; w = f.last.at(req.limits[0], w.stop) {
-		key := f.key(req.key, w.label)
-		if w.start.After(now) && w.stop.Sub(now) <= req.patience && f.recent.get(key) == full {
-			continue // other callers of Wait have filled it
+	limit, now := req.limits[0], now.Truncate(time.Microsecond)
+	current := f.last.at(limit, now)
+	used := limit.Events // of the current window, which is closed to a waiter behind later ones
+	denial := func(retry, reset time.Duration) (decision, error) {
+		return decision{wait: retry, RuleResult: fixedResult(limit, req.n, used, current.stop.Sub(now), retry, reset)}, nil
+	}
+	w := current
+	if first := time.UnixMicro(req.notBefore); !first.Before(w.stop) {
+		w = windowAt(limit, first)
+	}
+	for ; ; w = windowAt(limit, w.stop) {
+		wait, left := max(w.start.Sub(now), 0), w.stop.Sub(now)
+		tooLate := wait > req.maxWait
+		if tooLate {
+			req = req.asPeek()
 		}
-		var used int
-		var counted bool
-		if req.patience == peek {
-			used, err = f.getCount(ctx, key)
-		} else {
-			used, counted, err = f.countInWindow(ctx, key, req.n, req.limits[0].Events, w.stop.Sub(now))
+		key := f.prefix + req.key + w.label
+		c, err := f.count(ctx, key, req, left)
+		if w == current {
+			used = c.used
 		}
-		if err != nil {
-			return decision{}, err
-		}
-		c := w.counter(req.limits[0], used)
-		d := decision{RuleResult: c.ruleResult(req.n, now.UnixMicro())}
 		switch {
-		case counted:
-			d.wait, d.record = max(w.start.Sub(now), 0), record{key: key}
-			return d, nil
-		case w.stop.Sub(now) > req.patience: // the next window is too late
-			d.wait = d.RetryAfter
-			return d, nil
+		case err != nil && !tooLate:
+			return decision{}, err
+		case err != nil || (tooLate && c.used == 0): // the denial stands even if the look ahead fails
+			return denial(wait, 0)
+		case c.fits && tooLate:
+			return denial(wait, left)
+		case c.fits:
+			return decision{
+				wait: wait, counted: req.purpose != peeking, record: record{key: key, at: now.Add(wait).UnixMicro()},
+				RuleResult: fixedResult(limit, req.n, c.used, left-wait, 0, 0),
+			}, nil
+		case (!c.reserved || req.rough) && left > req.maxWait:
+			return denial(left, 0)
 		}
 	}
 }
 
-func (f *fixedWindow) correct(ctx context.Context, e *event, cost int) error {
-	return f.correctWindow(ctx, e.record.key, cost-e.cost)
+// fixedResult returns how a key stands in a window that ends after left. n events fit after retry.
+// If that is in a partly reserved window, it ends after reset.
+func fixedResult(limit Limit, n, used int, left, retry, reset time.Duration) RuleResult {
+	r := RuleResult{Limit: limit.Events, Remaining: max(limit.Events-used, 0), RetryAfter: retry}
+	if used > 0 {
+		r.more, r.ResetAfter = left, max(left, retry, reset)
+	}
+	if n == r.Remaining+1 {
+		r.more = max(r.more, retry)
+	}
+	return r
+}
+
+// count counts the events of a request in a window that ends after left, unless that would exceed
+// the limit. Where INCRBY or GET will most likely do, it tries them first: they cost Redis much less.
+func (f *fixedWindow) count(ctx context.Context, key string, req request, left time.Duration) (windowCount, error) {
+	limit := req.limits[0].Events
+	if req.purpose != peeking && req.n == 1 && left > latest && f.recent.hasRoom(key) {
+		used, err := f.increment(ctx, key, limit, left)
+		f.recent.set(key, used > 1 && used < limit) // a new counter may lack a TTL, which the script sets
+		if err != nil || used > 0 {
+			return windowCount{used: used, fits: true}, err
+		}
+	}
+	if req.purpose == allowing && f.floods.has(key) {
+		if used, err := f.get(ctx, key); err != nil || used > limit-req.n {
+			return windowCount{used: used}, err
+		}
+	}
+	args := append(make([]any, 0, 4), req.n, limit, (left + slack).Milliseconds())
+	switch {
+	case req.purpose == peeking:
+		args = append(args, "peek")
+	case left <= req.maxWait:
+		args = append(args, "wait")
+	}
+	c, err := f.runInWindow(ctx, fixedWindowScript, req.effect(atMostOnce), key, left, args...)
+	if err == nil && req.purpose != peeking {
+		f.recent.set(key, c.used < limit)
+		if !c.fits && !c.reserved {
+			f.floods.denied(key)
+		}
+	}
+	return c, err
+}
+
+// runInWindow runs a script on the counter of a window, and on its marker if the next window is near
+// enough to be reserved.
+func (f *fixedWindow) runInWindow(ctx context.Context, p *program, effect effect, key string, left time.Duration, args ...any) (windowCount, error) {
+	keys := append(make(script.Keys, 0, 2), key)
+	if left <= horizon+slack {
+		keys = append(keys, f.companion("reserved", key[len(f.prefix):]))
+	}
+	r, err := f.run(ctx, p, effect, keys, args...)
+	split := err == errSplit
+	if split {
+		r, err = f.run(ctx, p, effect, keys[:1], args...)
+	}
+	if err != nil {
+		return windowCount{}, err
+	}
+	c := windowCount{used: int(r.numbers[0]), fits: len(r.numbers) == 1}
+	c.reserved = !c.fits && (r.numbers[1] == 1 || (split && c.used > 0))
+	return c, nil
+}
+
+// increment counts one event in a window that most likely has room for it. If it has none,
+// increment takes the event back and returns 0.
+func (f *fixedWindow) increment(ctx context.Context, key string, limit int, left time.Duration) (int, error) {
+	call, err := f.call(key, atMostOnce)
+	if err != nil {
+		return 0, err
+	}
+	used, err := rediscall.RepeatUnexecuted(ctx, f.client, key, func(ctx context.Context) (int, error) {
+		cmd := redis.NewIntCmd(ctx, "incrby", key, 1)
+		if err := f.client.Process(ctx, cmd); err != nil {
+			return 0, err
+		}
+		used := int(cmd.Val())
+		if used == 1 { // the counter had gone, for example by eviction
+			_ = f.client.Process(ctx, redis.NewBoolCmd(ctx, "pexpire", key, (left+slack).Milliseconds()))
+		}
+		return used, nil
+	})
+	if err == nil && (used < 1 || used > limit) {
+		// DECRBY would create the key again if it has just been deleted.
+		_, err = f.run(context.WithoutCancel(ctx), fixedCorrectScript, atMostOnce, script.Keys{key}, -1)
+		return 0, err
+	}
+	return used, call.done(ctx, err)
+}
+
+// get returns the count of a window. It returns 0 for any other value, which the script then judges.
+func (f *fixedWindow) get(ctx context.Context, key string) (int, error) {
+	call, err := f.call(key, reads)
+	if err != nil {
+		return 0, err
+	}
+	text, err := rediscall.Repeat(ctx, f.client, key, func(ctx context.Context) (string, error) {
+		cmd := redis.NewStringCmd(ctx, "get", key)
+		if err := f.client.Process(ctx, cmd); err != nil && !errors.Is(err, redis.Nil) {
+			return "", err
+		}
+		return cmd.Val(), nil
+	})
+	used, _ := strconv.Atoi(text)
+	return used, call.done(ctx, err)
+}
+
+func (f *fixedWindow) correct(ctx context.Context, c correction) error {
+	_, err := f.run(ctx, fixedCorrectScript, atMostOnce, script.Keys{c.record.key}, c.to-c.cost)
+	return err
 }
 
 func (f *fixedWindow) reset(ctx context.Context, key string, limits []Limit) error {
-	if limits[0] == Unlimited {
+	if limits[0].isUnlimited() {
 		return nil
 	}
 	now, err := f.now(ctx, f.clock)
 	if err != nil {
 		return err
 	}
-	return f.delete(ctx, f.key(key, f.last.at(limits[0], now).label), "string")
+	for w := f.last.at(limits[0], now); ; w = windowAt(limits[0], w.stop) {
+		c, err := f.runInWindow(ctx, fixedResetScript, idempotent, f.prefix+key+w.label, w.stop.Sub(now))
+		if err != nil || !c.reserved {
+			return err
+		}
+	}
 }

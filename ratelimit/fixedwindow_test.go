@@ -215,8 +215,7 @@ func TestFixedWindowWritesTheDocumentedKey(t *testing.T) {
 	})
 }
 
-// Counters that were below their limit are increased by a plain INCRBY, and full ones are read by
-// GET.
+// Counters that were below their limit are increased by a plain INCRBY, and flooded ones are read by GET.
 func TestFixedWindowUsesPlainCommands(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
@@ -235,9 +234,12 @@ func TestFixedWindowUsesPlainCommands(t *testing.T) {
 		commands(l, 1, true, "incrby")
 		commands(other, 2, true, "evalsha")
 		commands(l, 1, false, "incrby", "evalsha", "evalsha")
+		commands(l, 1, false, "evalsha")
+		admit(t, l, 100) // a flood
 		commands(l, 1, false, "get")
 		require.NoError(t, other.Reset(ctx, "u"))
 		commands(l, 1, true, "get", "evalsha")
+		time.Sleep(100 * time.Millisecond)
 		commands(l, 2, true, "evalsha")
 		commands(l, 2, false, "evalsha")
 		require.Equal(t, 1, peek(t, l, "u").Remaining)

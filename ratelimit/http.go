@@ -109,11 +109,11 @@ func (m *middleware) logFailure(r *http.Request, level slog.Level, msg string, e
 	if errors.Is(err, context.Canceled) && r.Context().Err() != nil {
 		return // the client has gone, and a record of that could suppress one of an outage
 	}
-	var name string
-	if m.limiter != nil {
-		name = m.limiter.name
+	name, log := "", &m.log
+	if l := m.limiter; l != nil && l.httpLog != nil {
+		name, log = l.name, l.httpLog
 	}
-	m.log.Log(r.Context(), level, msg, "limiter", name, "err", err)
+	log.Log(r.Context(), level, msg, "limiter", name, "err", err)
 }
 
 // requestKey calls the KeyFunc, and reports its failure to Options.Observe.
@@ -147,7 +147,7 @@ func (l *Limiter) allowRequest(r *http.Request, key KeyFunc, cost int) (Result, 
 	}
 	result, err := l.AllowN(r.Context(), k, cost)
 	if err == nil && !result.Allowed && result.cause != nil && l.opts.OnFailure == FailClosed {
-		err = wrap("allow", k, result.cause)
+		err = l.wrap("allow", result.cause)
 	}
 	return result, err
 }

@@ -141,3 +141,63 @@ func TestOddPeriods(t *testing.T) {
 		}
 	})
 }
+
+func TestNamespace(t *testing.T) {
+	t.Parallel()
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		c := client(t, s)
+		for _, name := range []string{"a", "b"} {
+			require.Equal(t, 1, admit(t, must(t)(build(c, name, perDay(1), &ratelimit.Options{Namespace: "shop:", BlockFor: time.Hour})), 2))
+		}
+		require.Len(t, s.Mini.Keys(), 4)
+		for _, key := range s.Mini.Keys() {
+			require.Regexp(t, `^shop:ratelimit:[ab]:`, key)
+		}
+	})
+}
+
+func TestKeyCannotNameACompanion(t *testing.T) {
+	t.Parallel()
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		l := must(t)(build(client(t, s), "x", perDay(1), &ratelimit.Options{BlockFor: 100 * time.Hour}))
+		admit(t, l, 2)
+		const block = "~block:{ratelimit:x:u}"
+		require.True(t, s.Mini.Exists("ratelimit:x:"+block))
+		require.True(t, take(t, l, block, 1).Allowed)
+		require.NoError(t, l.Reset(ctx, block))
+		require.Equal(t, 100*time.Hour, peek(t, l, "u").RetryAfter)
+	})
+}
+
+func TestDenialRestoresALostTTL(t *testing.T) {
+	t.Parallel()
+	everyKind(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		c := client(t, s)
+		l := must(t)(build(c, "x", perDay(3), nil))
+		admit(t, l, 5)
+		key := s.Mini.Keys()[0]
+		ttl := c.PTTL(ctx, key).Val()
+		for _, l := range []*ratelimit.Limiter{l, must(t)(build(c, "x", perDay(2), nil))} {
+			require.NoError(t, c.Persist(ctx, key).Err())
+			require.Zero(t, admit(t, l, 1))
+			require.InDelta(t, ttl, c.PTTL(ctx, key).Val(), float64(time.Second))
+		}
+	})
+}
+
+// These are the commands of docs/operating.md.
+func TestOperatorUnblocksOneRule(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		c := client(t, s)
+		l := must(t)(ratelimit.NewRules(c, "plan", []ratelimit.Rule{
+			{Name: "minute", Limit: ratelimit.PerMinute(3)}, {Name: "month", Limit: ratelimit.Monthly(100, nil)},
+		}, &ratelimit.Options{BlockFor: time.Hour}))
+		require.Equal(t, 3, admit(t, l, 4))
+		require.EqualValues(t, 1, c.HDel(ctx, "ratelimit:plan:u", "minute").Val())
+		require.EqualValues(t, 1, c.Del(ctx, "ratelimit:plan:~block:{ratelimit:plan:u}").Val())
+		r := take(t, l, "u", 1)
+		require.True(t, r.Allowed)
+		require.Equal(t, 96, r.Rules[1].Remaining)
+	})
+}

@@ -2,13 +2,13 @@ package ratelimit
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/logging"
 )
 
 // A Limiter decides whether events are allowed. It is safe for concurrent use.
@@ -16,52 +16,37 @@ import (
 // A limiter needs a name, such as "login", which is part of its Redis keys. Give each
 // limiter a name of its own: limiters with the same name share their counts.
 type Limiter struct {
-	name      string
-	opts      Options
-	rules     []Rule  // one, except for NewRules
-	limits    []Limit // of the rules
+	name    string
+	opts    Options
+	rules   []Rule  // one, except for NewRules
+	limits  []Limit // of the rules
+	invalid error   // why a view cannot be used
+
+	// Views share the rest.
+	store     *store
 	algorithm algorithm
-	denied    *denyCache // nil without Options.DenyCache
-	local     *local     // nil without FailLocal
-	queue     queue      // for Wait
-}
-
-// A request asks for n events of a key. They are counted if they are allowed within patience.
-type request struct {
-	key      string
-	limits   []Limit // for each rule
-	n        int
-	patience time.Duration
-}
-
-// peek is the patience of a request that counts nothing.
-const peek = -time.Microsecond
-
-// A decision tells how long the events of a request have to wait, and how the key stands.
-type decision struct {
-	wait       time.Duration
-	RuleResult              // of the rule with the least Remaining
-	rules      []RuleResult // of NewRules
-	record     record       // of events that were counted
+	denied    *denyCache        // nil without Options.DenyCache
+	local     *local            // nil without FailLocal
+	queue     *queue            // for Wait
+	httpLog   *logging.Throttle // of every Middleware
 }
 
 // An algorithm decides about requests by counts in Redis.
 type algorithm interface {
 	check(rule int, limit Limit) error // whether a rule can have the limit
 	decide(ctx context.Context, req request) (decision, error)
-	correct(ctx context.Context, e *event, cost int) error // replaces the cost of an event that was counted
+	correct(ctx context.Context, c correction) error
 	reset(ctx context.Context, key string, limits []Limit) error
 }
 
 func newLimiter(
 	client redispatterns.Client, name string, rules []Rule, opts *Options, build func(*store) algorithm,
 ) (*Limiter, error) {
-	l := &Limiter{name: name, rules: rules}
+	l := &Limiter{name: name, rules: rules, queue: &queue{lines: map[lineID]*line{}}, httpLog: new(logging.Throttle)}
 	var err error
 	if l.opts, err = opts.withDefaults(name); err == nil {
-		var redis *store
-		if redis, err = newStore(client, l.opts); err == nil {
-			l.algorithm = build(redis)
+		if l.store, err = newStore(client, name, l.opts); err == nil {
+			l.algorithm = build(l.store)
 		}
 	}
 	for i := 0; i < len(rules) && err == nil; i++ {
@@ -78,6 +63,27 @@ func newLimiter(
 	return l, nil
 }
 
+// WithLimit returns a view of l that applies the given limit instead of the constructor's and
+// LimitFor. A view is cheap enough to make for each call. It shares the counts, the circuit breaker
+// and the local fallback of l.
+//
+// If the limit is invalid, or l is from NewRules, every call of the view returns an error.
+func (l *Limiter) WithLimit(limit Limit) *Limiter {
+	if l == nil || l.algorithm == nil {
+		return l
+	}
+	view := *l
+	if l.rules[0].Name != "" {
+		view.invalid = errors.New("WithLimit does not apply to NewRules; use Rule.LimitFor")
+		return &view
+	}
+	view.rules, view.limits = []Rule{{Limit: limit, Algorithm: l.rules[0].Algorithm}}, []Limit{limit}
+	if view.invalid = l.algorithm.check(0, limit); view.invalid != nil {
+		view.invalid = fmt.Errorf("WithLimit: %w", view.invalid)
+	}
+	return &view
+}
+
 // Allow reports whether one event is allowed now, and counts it if it is. The key says
 // who or what is limited: a user, an address, an API key. It can be any string that is
 // not empty.
@@ -87,48 +93,58 @@ func (l *Limiter) Allow(ctx context.Context, key string) (Result, error) {
 
 // AllowN is like Allow for an event that costs n.
 func (l *Limiter) AllowN(ctx context.Context, key string, n int) (Result, error) {
-	r, err := l.ask(ctx, key, n, 0)
-	return r, wrap("allow", key, err)
+	r, err := l.ask(ctx, key, n, allowing)
+	return r, l.wrap("allow", err)
 }
 
 // Peek returns what Allow would return, without counting the event.
 func (l *Limiter) Peek(ctx context.Context, key string) (Result, error) {
-	r, err := l.ask(ctx, key, 1, peek)
-	return r, wrap("peek", key, err)
+	r, err := l.ask(ctx, key, 1, peeking)
+	return r, l.wrap("peek", err)
 }
 
-// Reset forgets all events of a key.
+// Reset forgets the events and reservations of a key, and lifts its block. Events that were counted
+// under another period or algorithm may remain.
 func (l *Limiter) Reset(ctx context.Context, key string) error {
-	req, err := l.newRequest(ctx, key, 1, peek)
+	req, err := l.newRequest(ctx, key, 1, peeking)
 	if err == nil {
 		l.local.forget(req.key)
 		err = l.algorithm.reset(ctx, req.key, req.limits)
+		if err == nil && l.opts.BlockFor > 0 { // second, or a denial could start a new block
+			err = l.unblock(ctx, req.key)
+		}
 		l.denied.forget(req.key) // not earlier, or it could learn of an old denial meanwhile
 	}
-	return wrap("reset", key, err)
+	return l.wrap("reset", err)
 }
 
 // ask decides about n events, and lets Options.Observe see the result.
-func (l *Limiter) ask(ctx context.Context, key string, n int, patience time.Duration) (Result, error) {
-	req, err := l.newRequest(ctx, key, n, patience)
+func (l *Limiter) ask(ctx context.Context, key string, n int, purpose purpose) (Result, error) {
+	req, err := l.newRequest(ctx, key, n, purpose)
 	if err != nil {
 		return Result{}, err
 	}
-	if l.opts.Observe == nil || patience == peek {
+	if l.opts.Observe == nil || purpose == peeking {
 		return l.decide(ctx, req)
 	}
 	began := time.Now()
 	r, err := l.decide(ctx, req)
-	e := Event{Name: l.name, Key: key, Result: r, Err: err, Took: time.Since(began)}
-	if err == nil {
-		e.Err = r.cause
-	}
-	l.opts.Observe(ctx, e)
+	l.observe(ctx, key, began, r, err)
 	return r, err
 }
 
+func (l *Limiter) observe(ctx context.Context, key string, began time.Time, r Result, err error) {
+	if l.opts.Observe == nil {
+		return
+	}
+	if err == nil {
+		err = r.cause
+	}
+	l.opts.Observe(ctx, Event{Name: l.name, Key: key, Result: r, Err: err, Took: time.Since(began)})
+}
+
 // newRequest checks the arguments and finds the limits of the key.
-func (l *Limiter) newRequest(ctx context.Context, key string, n int, patience time.Duration) (request, error) {
+func (l *Limiter) newRequest(ctx context.Context, key string, n int, purpose purpose) (request, error) {
 	switch {
 	case l == nil || l.algorithm == nil:
 		return request{}, errors.New("the Limiter does not come from a constructor")
@@ -138,6 +154,21 @@ func (l *Limiter) newRequest(ctx context.Context, key string, n int, patience ti
 		return request{}, fmt.Errorf("the cost is %d, must be at least 1", n)
 	case ctx.Err() != nil:
 		return request{}, ctx.Err()
+	}
+	limits, err := l.limitsOf(ctx, key)
+	if err != nil {
+		if purpose != peeking {
+			l.observe(ctx, key, time.Now(), Result{}, err)
+		}
+		return request{}, err
+	}
+	return request{key: l.store.storedKey(key), limits: limits, n: n, purpose: purpose}, nil
+}
+
+// limitsOf returns the limit of each rule for a key.
+func (l *Limiter) limitsOf(ctx context.Context, key string) ([]Limit, error) {
+	if l.invalid != nil {
+		return nil, l.invalid
 	}
 	limits, copied := l.limits, false
 	for i, rule := range l.rules {
@@ -153,23 +184,10 @@ func (l *Limiter) newRequest(ctx context.Context, key string, n int, patience ti
 			limits[i] = limit
 		}
 		if err != nil {
-			return request{}, fmt.Errorf("LimitFor: %w", err)
+			return nil, fmt.Errorf("LimitFor: %w", err)
 		}
 	}
-	return request{shorten(key), limits, n, patience}, nil
-}
-
-// maxKey is how long a key can be before it is shortened. Keys can come from clients, and both Redis
-// and this process remember them.
-const maxKey = 256
-
-// shorten returns a key that is too long with its hash as its end. It is then longer than any that is
-// not.
-func shorten(key string) string {
-	if len(key) <= maxKey {
-		return key
-	}
-	return fmt.Sprintf("%s#%x", key[:maxKey-2*sha256.Size], sha256.Sum256([]byte(key)))
+	return limits, nil
 }
 
 // decide returns the result of a request: by the limits themselves if each is Unlimited or 0, else
@@ -182,7 +200,7 @@ func (l *Limiter) decide(ctx context.Context, req request) (Result, error) {
 		return r, nil
 	}
 	asked := l.denied.now(req.key)
-	d, err := l.algorithm.decide(ctx, req.orPeek())
+	d, err := l.decideInRedis(ctx, req)
 	if err != nil {
 		return l.decideWithoutRedis(ctx, req, err)
 	}
@@ -191,17 +209,11 @@ func (l *Limiter) decide(ctx context.Context, req request) (Result, error) {
 	return r, nil
 }
 
-// isTooLarge reports whether the events cost more than a limit, so that no waiting helps.
-func (req request) isTooLarge() bool {
-	return slices.ContainsFunc(req.limits, func(l Limit) bool { return req.n > l.size() })
-}
-
-// orPeek returns req, or, if that is too large, a request that finds out how the key stands.
-func (req request) orPeek() request {
-	if req.isTooLarge() {
-		req.n, req.patience = 1, peek
+func (l *Limiter) decideInRedis(ctx context.Context, req request) (decision, error) {
+	if l.opts.BlockFor > 0 {
+		return l.decideOrBlock(ctx, req)
 	}
-	return req
+	return l.algorithm.decide(ctx, req.orPeek())
 }
 
 // result returns what the caller gets for a decision.
@@ -215,13 +227,13 @@ func (l *Limiter) result(req request, d decision) Result {
 		}
 	}
 	r := Result{
-		Allowed: d.wait <= max(req.patience, 0), Limit: d.Limit, Remaining: d.Remaining, ResetAfter: d.ResetAfter,
+		Allowed: d.counted || d.wait == 0, Limit: d.Limit, Remaining: d.Remaining, ResetAfter: d.ResetAfter,
 		Source: FromRedis, Rules: d.rules, more: d.more, window: req.limits[0].period(), wait: d.wait,
 	}
 	switch {
 	case !r.Allowed:
 		r.RetryAfter = d.wait
-	case d.record != record{}:
+	case d.counted:
 		r.event = &event{limiter: l, key: req.key, limits: req.limits, record: d.record, cost: req.n}
 	}
 	return r

@@ -37,8 +37,7 @@ func TestLimitsThatChange(t *testing.T) {
 		p.set(perCentury(20)) // raised: there is more at once
 		r := peek(t, l, key)
 		require.Equal(t, 20, r.Limit)
-		used := 20 - r.Remaining // 8; of a bucket, which counts in time, as large a part of the new one: 16
-		require.Contains(t, []int{8, 16}, used)
+		require.Equal(t, 12, r.Remaining)
 
 		p.set(perCentury(5)) // lowered: what was taken remains taken
 		r = take(t, l, key, 5)

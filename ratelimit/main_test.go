@@ -132,3 +132,24 @@ func perCentury(events int) ratelimit.Limit {
 }
 
 func perDay(events int) ratelimit.Limit { return ratelimit.Limit{Events: events, Per: 24 * time.Hour} }
+
+// admit returns how many of n events of the key "u" are allowed.
+func admit(t testing.TB, l *ratelimit.Limiter, n int) (allowed int) {
+	t.Helper()
+	for range n {
+		if take(t, l, "u", 1).Allowed {
+			allowed++
+		}
+	}
+	return allowed
+}
+
+// everyKind is like virtually, and adds a lone fixed rule, whose waiters reserve many windows.
+func everyKind(t *testing.T, fn func(t *testing.T, s *redistest.Server, build constructor)) {
+	t.Helper()
+	virtually(t, fn)
+	t.Run("rule of fixed window", func(t *testing.T) {
+		t.Parallel()
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) { fn(t, s, patiently(rules(ratelimit.FixedWindow))) })
+	})
+}

@@ -1,6 +1,7 @@
 package ratelimit_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ type model interface {
 	used(now int64, limit ratelimit.Limit) int
 	// fits reports whether n events would be allowed.
 	fits(now int64, limit ratelimit.Limit, n int) bool
+	// asked is called before each decision.
+	asked(now int64, limit ratelimit.Limit, n int)
 	add(now int64, limit ratelimit.Limit, n int)
 	// correct changes the cost of an event that was counted at a time.
 	correct(at, now int64, limit ratelimit.Limit, from, to int)
@@ -24,16 +27,23 @@ type model interface {
 
 // A windowModel counts in windows. If it slides, it weighs the last one.
 type windowModel struct {
-	slides bool
-	counts map[int64]int
+	slides    bool
+	counts    map[int64]int
+	overdrawn map[int64]bool // by a correction; any other excess is from a higher limit
 }
+
+func (*windowModel) asked(int64, ratelimit.Limit, int) {}
 
 func (m *windowModel) used(now int64, limit ratelimit.Limit) int {
 	length := limit.Per.Microseconds()
 	start := now / length * length
 	used := m.counts[start]
 	if m.slides {
-		used += int(int64(m.counts[start-length]) * (start + length - now) / length)
+		last := m.counts[start-length]
+		if !m.overdrawn[start-length] {
+			last = min(last, limit.Events)
+		}
+		used += int(int64(last) * (start + length - now) / length)
 	}
 	return used
 }
@@ -49,11 +59,15 @@ func (m *windowModel) add(now int64, limit ratelimit.Limit, n int) {
 
 func (m *windowModel) correct(at, _ int64, limit ratelimit.Limit, from, to int) {
 	length := limit.Per.Microseconds()
-	m.counts[at/length*length] = max(m.counts[at/length*length]+to-from, 0)
+	start := at / length * length
+	m.counts[start] = max(m.counts[start]+to-from, 0)
+	m.overdrawn[start] = m.counts[start] > limit.Events && (m.overdrawn[start] || to > from)
 }
 
 // A logModel knows every event.
 type logModel struct{ times []int64 }
+
+func (*logModel) asked(int64, ratelimit.Limit, int) {}
 
 func (m *logModel) used(now int64, limit ratelimit.Limit) (n int) {
 	for _, at := range m.times {
@@ -85,39 +99,51 @@ func (m *logModel) correct(at, _ int64, _ ratelimit.Limit, from, to int) {
 	}
 }
 
-// A bucketModel knows when the bucket is full. All times here are whole microseconds.
-type bucketModel struct{ full int64 }
+// A bucketModel knows when the bucket is full, and how long a token took under the limit that last
+// counted. All times here are whole microseconds.
+type bucketModel struct{ full, each int64 }
 
-func (m *bucketModel) each(limit ratelimit.Limit) int64 {
-	return limit.Per.Microseconds() / int64(limit.Events)
-}
+func tokenTime(limit ratelimit.Limit) int64 { return limit.Per.Microseconds() / int64(limit.Events) }
 
-func (m *bucketModel) debt(now int64) int64 { return max(m.full-now, 0) }
-
-func (m *bucketModel) used(now int64, limit ratelimit.Limit) int {
-	each := m.each(limit)
-	return int((m.debt(now) + each - 1) / each)
+func (m *bucketModel) used(now int64, _ ratelimit.Limit) int {
+	if m.full <= now {
+		return 0
+	}
+	return int((m.full - now + m.each - 1) / m.each)
 }
 
 func (m *bucketModel) fits(now int64, limit ratelimit.Limit, n int) bool {
-	return m.debt(now)+int64(n)*m.each(limit) <= limit.Per.Microseconds()
+	return m.used(now, limit)+n <= limit.Events
+}
+
+func (m *bucketModel) asked(now int64, limit ratelimit.Limit, n int) {
+	if !m.fits(now, limit, n) && tokenTime(limit) < m.each {
+		m.add(now, limit, 0)
+	}
 }
 
 func (m *bucketModel) add(now int64, limit ratelimit.Limit, n int) {
-	m.full = max(m.full, now) + int64(n)*m.each(limit)
+	each, debt := tokenTime(limit), int64(0)
+	if m.full > now {
+		debt = ((m.full-now)*each + m.each - 1) / m.each
+	}
+	m.full, m.each = now+debt+int64(n)*each, each
 }
 
 func (m *bucketModel) correct(at, now int64, limit ratelimit.Limit, from, to int) {
-	switch {
-	case to > from: // as if it had cost more then
-		m.full += int64(to-from) * m.each(limit)
-	case now-at < limit.Per.Microseconds() && m.full > now: // else the tokens have been refilled
-		m.full += int64(to-from) * m.each(limit)
+	if to > from || (now-at < int64(limit.Events)*m.each && m.full > now) { // else the tokens have been refilled
+		m.full += int64(to-from) * m.each
 	}
 }
 
 // An allModel is several at once.
 type allModel []model
+
+func (ms allModel) asked(now int64, limit ratelimit.Limit, n int) {
+	for _, m := range ms {
+		m.asked(now, limit, n)
+	}
+}
 
 func (ms allModel) used(now int64, limit ratelimit.Limit) (most int) {
 	for _, m := range ms {
@@ -144,8 +170,8 @@ func (ms allModel) correct(at, now int64, limit ratelimit.Limit, from, to int) {
 
 func TestAgainstModels(t *testing.T) {
 	t.Parallel()
-	fixed := func() model { return &windowModel{counts: map[int64]int{}} }
-	counter := func() model { return &windowModel{slides: true, counts: map[int64]int{}} }
+	fixed := func() model { return &windowModel{counts: map[int64]int{}, overdrawn: map[int64]bool{}} }
+	counter := func() model { return &windowModel{slides: true, counts: map[int64]int{}, overdrawn: map[int64]bool{}} }
 	bucket := func() model { return &bucketModel{} }
 	for name, kind := range map[string]struct {
 		build constructor
@@ -168,7 +194,7 @@ func TestAgainstModels(t *testing.T) {
 					opts := p.options()
 					l, err := kind.build(c, "x", ratelimit.Limit{Events: 5, Per: modelPer}, opts)
 					require.NoError(rt, err)
-					modelled(rt, l, &p, kind.model())
+					modelled(rt, l, &p, kind.model)
 				})
 			})
 		})
@@ -178,7 +204,7 @@ func TestAgainstModels(t *testing.T) {
 const modelPer = 600 * time.Millisecond // all limits of the test divide it
 
 // modelled makes random calls and compares each decision with the model.
-func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, m model) {
+func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, newModel func() model) {
 	type admission struct {
 		at     int64
 		cost   int
@@ -186,12 +212,15 @@ func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, m model) {
 		result ratelimit.Result
 	}
 	limit, key := ratelimit.Limit{Events: 5, Per: modelPer}, redistest.ID()
+	models := map[time.Duration]model{modelPer: newModel(), modelPer / 2: newModel()} // periods are independent
 	var admitted []*admission
 	var last ratelimit.Result
 	now := func() int64 { return time.Now().UnixMicro() }
-	time.Sleep(time.Duration(modelPer.Microseconds()-now()%modelPer.Microseconds()) * time.Microsecond) // so that a run can be repeated
+	time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute + 6*time.Second))) // so that a run can be repeated
+	began := time.Now()
 	for range 40 {
-		switch rapid.SampledFrom([]string{"allow", "allow", "allow", "peek", "pause", "pause", "edge", "limit", "cost"}).Draw(rt, "step") {
+		m := models[limit.Per]
+		switch rapid.SampledFrom([]string{"allow", "allow", "allow", "peek", "pause", "pause", "edge", "limit", "period", "cost"}).Draw(rt, "step") {
 		case "pause":
 			time.Sleep(time.Duration(rapid.Int64Range(0, modelPer.Microseconds()*5/4).Draw(rt, "µs")) * time.Microsecond)
 		case "edge": // exactly until something changes
@@ -199,25 +228,31 @@ func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, m model) {
 		case "limit":
 			limit.Events = rapid.SampledFrom([]int{1, 2, 3, 5, 12}).Draw(rt, "events")
 			p.set(limit)
+		case "period":
+			limit.Per = modelPer + modelPer/2 - limit.Per
+			p.set(limit)
 		case "cost":
 			if len(admitted) == 0 {
 				continue
 			}
 			a := admitted[rapid.IntRange(max(len(admitted)-3, 0), len(admitted)-1).Draw(rt, "event")]
 			cost := rapid.SampledFrom([]int{0, 0, 1, 2, 5, 20}).Draw(rt, "cost")
-			if cost > a.cost && now()-a.at >= modelPer.Microseconds() {
+			expired := time.Since(began) >= 4*time.Second // a full bucket expires at the next multiple of ten seconds
+			if cost == a.cost || (cost > a.cost && (expired || now()-a.at >= a.limit.Per.Microseconds())) {
 				continue // Redis may have forgotten what else was counted then
 			}
 			require.NoError(rt, a.result.SetCost(ctx, cost))
-			m.correct(a.at, now(), a.limit, a.cost, cost)
+			models[a.limit.Per].correct(a.at, now(), a.limit, a.cost, cost)
 			a.cost = cost
 		case "peek":
+			m.asked(now(), limit, 1)
 			r, err := l.Peek(ctx, key)
 			require.NoError(rt, err)
 			agrees(rt, m, now(), limit, 1, r)
 			last = r
 		case "allow":
 			n := rapid.IntRange(1, limit.Events).Draw(rt, "n")
+			m.asked(now(), limit, n)
 			r, err := l.AllowN(ctx, key, n)
 			require.NoError(rt, err)
 			require.Equal(rt, m.fits(now(), limit, n), r.Allowed, "%+v", r)
@@ -225,6 +260,8 @@ func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, m model) {
 				m.add(now(), limit, n)
 				admitted = append(admitted, &admission{now(), n, limit, r})
 				n = 0
+			} else if rapid.Bool().Draw(rt, "wait and cancel") { // which leaves no trace
+				require.ErrorIs(rt, startWait(l, key, n).cancel(), context.Canceled)
 			}
 			agrees(rt, m, now(), limit, n, r)
 			last = r

@@ -15,8 +15,9 @@ type LimitFunc func(ctx context.Context, key string) (Limit, error)
 
 // Options configure a Limiter. The zero value of each field selects its default.
 type Options struct {
-	// Prefix precedes every key in Redis. The default is "ratelimit:" and the limiter's
-	// name.
+	// Prefix precedes every key in Redis. The default is "ratelimit:", the limiter's name
+	// and a colon. Prefix replaces all of that, so limiters with the same Prefix share their
+	// counts even if their names differ. To separate applications, use Namespace.
 	Prefix string
 
 	// LimitFor, if not nil, returns the limit for each key. For NewRules, use
@@ -35,15 +36,31 @@ type Options struct {
 	// requests does not reach Redis. The default is 0.
 	DenyCache int
 
-	// Observe, if not nil, is called for every decision, except those of Peek. A long Wait
-	// can make several. It must not block.
+	// Observe, if not nil, is called for every decision except those of Peek, and if
+	// LimitFor or a KeyFunc fails. A long Wait can make several decisions. Observe must not
+	// block. Without it, the limiter logs through log/slog when OnFailure takes over and
+	// when Redis is back.
 	Observe func(ctx context.Context, e Event)
+
+	// Namespace goes before the default prefix: with "shop:", keys begin with
+	// "shop:ratelimit:" and the limiter's name. It cannot be combined with Prefix.
+	Namespace string
+
+	// BlockFor locks a key out in all processes for this long once Allow or AllowN has
+	// denied it. Peek, Wait and outages start no block, further attempts do not prolong it,
+	// and Reset lifts it. It adds a round trip to each decision. The default is no block.
+	BlockFor time.Duration
+
+	// MaxWait is the longest time that Wait and WaitN wait for the limit; if more is needed,
+	// they return ErrLimited. Unlike a deadline, it does not shorten Timeout. The default is
+	// no bound.
+	MaxWait time.Duration
 }
 
 // An Event tells Options.Observe about a decision, or that there was none.
 type Event struct {
 	Name   string // of the limiter
-	Key    string
+	Key    string // empty if the KeyFunc failed
 	Result Result // the zero Result if there was no decision
 	Err    error  // why Redis did not decide; the failure policy may have decided instead
 	Took   time.Duration
@@ -64,13 +81,19 @@ func (o *Options) withDefaults(name string) (Options, error) {
 		return opts, fmt.Errorf("the name %q has a colon", name)
 	case opts.Timeout < 0:
 		return opts, fmt.Errorf("Options.Timeout is %v, must not be negative", opts.Timeout)
+	case opts.Namespace != "" && opts.Prefix != "":
+		return opts, fmt.Errorf("Options.Namespace and Options.Prefix are both set, must be at most one")
+	case opts.BlockFor != 0 && (opts.BlockFor < time.Millisecond || opts.BlockFor > maxPer):
+		return opts, fmt.Errorf("Options.BlockFor is %v, must be 0, or 1ms to 100 years", opts.BlockFor)
+	case opts.MaxWait < 0:
+		return opts, fmt.Errorf("Options.MaxWait is %v, must not be negative", opts.MaxWait)
 	case opts.DenyCache < 0:
 		return opts, fmt.Errorf("Options.DenyCache is %d, must not be negative", opts.DenyCache)
 	case opts.OnFailure > FailLocal:
 		return opts, fmt.Errorf("Options.OnFailure is %d, must be one of the four policies", opts.OnFailure)
 	}
 	if opts.Prefix == "" {
-		opts.Prefix = "ratelimit:" + name + ":"
+		opts.Prefix = opts.Namespace + "ratelimit:" + name + ":"
 	}
 	if opts.Timeout == 0 {
 		opts.Timeout = defaultTimeout

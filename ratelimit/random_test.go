@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -33,10 +34,14 @@ var most = map[string]func(all []*admission, a *admission, limit ratelimit.Limit
 	"sliding window": func(all []*admission, a *admission, limit ratelimit.Limit) (got, allowed int) {
 		return sum(all, a.to-limit.Per+2*time.Microsecond, a.from) + a.cost, limit.Events // Redis counts whole microseconds
 	},
-	"token bucket": func(all []*admission, a *admission, limit ratelimit.Limit) (got, allowed int) {
-		const past = 3 * time.Second
-		return sum(all, a.from-past, a.from) + a.cost, limit.Events + int(int64(a.to-a.from+past)*int64(limit.Events)/int64(limit.Per))
-	},
+	"token bucket":   inBucket,
+	"rules":          inWindow,
+	"rule of bucket": inBucket,
+}
+
+func inBucket(all []*admission, a *admission, limit ratelimit.Limit) (got, allowed int) {
+	const past = 3 * time.Second
+	return sum(all, a.from-past, a.from) + a.cost, limit.Events + int(int64(a.to-a.from+past)*int64(limit.Events)/int64(limit.Per))
 }
 
 // inWindow leaves out a second at both ends of the window, because a process estimates the time.
@@ -78,13 +83,14 @@ func runFaults(t *testing.T, s *redistest.Server, seed uint64) {
 				allow := l.AllowN
 				if random.IntN(4) == 0 {
 					allow = l.WaitN
+					time.AfterFunc(time.Duration(random.Int64N(int64(2*time.Second))), cancel)
 				}
 				a := &admission{from: sinceEpoch(), cost: 1 + random.IntN(2)}
 				r, err := allow(ctx, "key", a.cost)
 				a.to = sinceEpoch()
 				if err == nil && r.Allowed {
 					// A bucket also gives back what it has refilled, so it could admit more.
-					if name != "token bucket" && random.IntN(4) == 0 {
+					if !strings.Contains(name, "bucket") && random.IntN(4) == 0 {
 						a.cost = 0
 						_ = r.Refund(ctx)
 					}

@@ -3,51 +3,66 @@ package ratelimit
 import (
 	"hash/maphash"
 	"sync/atomic"
+	"time"
 )
 
-// A fill tells if the counter of a fixed window was below its limit a moment ago.
-type fill uint32
-
-const (
-	unknown fill = iota
-	open
-	full
-)
-
-// recent remembers the fill of some counters. It may be wrong: that costs round trips, but
-// no event.
+// recent remembers which counters of fixed windows were below their limit a moment ago. It may be
+// wrong: that costs round trips, but no event.
 type recent struct {
 	seed  maphash.Seed
-	slots [1 << 14]atomic.Uint32 // a hash and a fill in the lowest two bits
+	slots [1 << 14]atomic.Uint32 // the hash of such a counter's key, or 0
 }
 
 func newRecent() *recent { return &recent{seed: maphash.MakeSeed()} }
 
 func (r *recent) slot(key string) (slot *atomic.Uint32, hash uint32) {
 	sum := maphash.String(r.seed, key)
-	return &r.slots[sum%uint64(len(r.slots))], uint32(sum>>32) &^ 3
+	return &r.slots[sum%uint64(len(r.slots))], uint32(sum>>32) | 1
 }
 
-func (r *recent) get(key string) fill {
+func (r *recent) hasRoom(key string) bool {
 	slot, hash := r.slot(key)
-	if value := slot.Load(); value&^3 == hash {
-		return fill(value & 3)
-	}
-	return unknown
+	return slot.Load() == hash
 }
 
-func (r *recent) forget(key string) {
-	slot, _ := r.slot(key)
-	slot.Store(uint32(unknown))
-}
-
-func (r *recent) set(key string, isFull bool) {
+func (r *recent) set(key string, hasRoom bool) {
 	slot, hash := r.slot(key)
-	value := hash | uint32(open)
-	if isFull {
-		value = hash | uint32(full)
+	switch known := slot.Load() == hash; {
+	case hasRoom && !known:
+		slot.Store(hash)
+	case !hasRoom && known:
+		slot.Store(0)
 	}
-	if slot.Load() != value {
-		slot.Store(value)
+}
+
+// floods detects full counters that are asked so often that GET should deny instead of the script.
+// Detection starts anew in each tick, so the script still restores a TTL and notices reservations.
+type floods struct {
+	seed  maphash.Seed
+	slots [256]atomic.Uint64 // a hash of a key and a tick, and its denials in the lowest byte
+}
+
+const (
+	floodTick    = 100 * time.Millisecond
+	floodDenials = 100 // in one tick
+)
+
+func (f *floods) slot(key string) (slot *atomic.Uint64, hash uint64) {
+	sum, tick := maphash.String(f.seed, key), uint64(time.Now().UnixNano()/int64(floodTick))
+	return &f.slots[sum%uint64(len(f.slots))], (sum>>8 + tick) << 8
+}
+
+func (f *floods) has(key string) bool {
+	slot, hash := f.slot(key)
+	return slot.Load() == hash+floodDenials
+}
+
+// denied counts a denial. A lost update only delays the detection.
+func (f *floods) denied(key string) {
+	slot, hash := f.slot(key)
+	if denials := slot.Load() - hash; denials <= floodDenials {
+		slot.Store(hash + min(denials+1, floodDenials))
+	} else {
+		slot.Store(hash + 1)
 	}
 }

@@ -29,6 +29,7 @@ type Result struct {
 	window time.Duration
 	wait   time.Duration // how long Wait has to wait for an event that was counted
 	event  *event        // nil if nothing was counted
+	all    []*event      // of AllowAll, instead of event
 	cause  error         // why the failure policy decided
 }
 
@@ -80,45 +81,68 @@ type event struct {
 
 // A record tells where and when an event was counted.
 type record struct {
-	key   string    // in Redis
-	name  int64     // of its entries in a sliding window
-	at    int64     // in microseconds, by the clock that keeps the limits
-	taken time.Time // from a bucket, by the clock of this process
+	at   int64  // in microseconds, by the clock that keeps the limits
+	key  string // the counter of a fixed window
+	name int64  // its first entry in a sliding window
+
+	// The states of the rules before and after a reservation, in Redis or in this process.
+	states        []string
+	before, after tallies
 }
 
 // Refund takes back an event that was counted, for example a login attempt that
 // succeeded. It does nothing if the event was denied or has been refunded. It also
 // works if ctx is done. A token bucket may give back tokens that it has refilled since.
-func (r Result) Refund(ctx context.Context) error { return r.event.setCost(ctx, "refund", 0) }
+func (r Result) Refund(ctx context.Context) error { return r.setCost(ctx, "refund", 0) }
 
 // SetCost replaces the cost of an allowed event with its actual cost, for example the
 // tokens that a language model has used. If this exceeds the limit, later events wait
 // longer. It also works if ctx is done.
 func (r Result) SetCost(ctx context.Context, cost int) error {
-	return r.event.setCost(ctx, "set the cost of", cost)
+	return r.setCost(ctx, "set the cost of", cost)
+}
+
+func (r Result) setCost(ctx context.Context, operation string, cost int) error {
+	if r.event != nil {
+		return r.event.setCost(ctx, operation, cost)
+	}
+	var first error
+	for _, e := range r.all {
+		if err := e.setCost(ctx, operation, cost); first == nil {
+			first = err
+		}
+	}
+	return first
 }
 
 func (e *event) setCost(ctx context.Context, operation string, cost int) error {
-	if e == nil {
-		return nil
-	}
 	if cost < 0 || int64(cost) > maxEvents {
-		return wrap(operation, e.key, fmt.Errorf("the cost is %d, must be 0 to %d", cost, int64(maxEvents)))
+		return e.limiter.wrap(operation, fmt.Errorf("the cost is %d, must be 0 to %d", cost, int64(maxEvents)))
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if cost == e.cost {
+	return e.limiter.wrap(operation, correction{event: e, to: cost}.apply(ctx))
+}
+
+// cancel gives back a reservation, as far as that gives no slot out twice.
+func (e *event) cancel(ctx context.Context) {
+	err := correction{event: e, canceled: true}.apply(ctx)
+	e.limiter.store.log.lost(ctx, e.limiter.wrap("cancel a wait of", err))
+}
+
+func (c correction) apply(ctx context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.to == c.cost {
 		return nil
 	}
 	var err error
-	if e.local {
-		e.limiter.local.correct(e, cost-e.cost)
+	if c.local {
+		c.limiter.local.correct(c)
 	} else {
-		err = e.limiter.algorithm.correct(context.WithoutCancel(ctx), e, cost)
+		err = c.limiter.algorithm.correct(context.WithoutCancel(ctx), c)
 	}
-	e.limiter.denied.forget(e.key)
+	c.limiter.denied.forget(c.key)
 	if err == nil || rediscall.IsUnknown(err) { // it may have been changed, so it must not be changed again
-		e.cost = cost
+		c.cost = c.to
 	}
-	return wrap(operation, e.key, err)
+	return err
 }

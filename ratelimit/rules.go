@@ -7,10 +7,10 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redispatterns/redispatterns"
-	"github.com/redispatterns/redispatterns/internal/clock"
 )
 
 // A Rule is one of the limits of NewRules.
@@ -20,6 +20,8 @@ type Rule struct {
 	LimitFor  LimitFunc // if not nil, returns the limit for each key
 	Algorithm Algorithm // ignored for calendar limits, which are always fixed windows
 }
+
+func (r Rule) isBucket(limit Limit) bool { return r.Algorithm == TokenBucket && !limit.isCalendar() }
 
 // An Algorithm is how a Rule counts.
 type Algorithm uint8
@@ -41,7 +43,7 @@ func NewRules(client redispatterns.Client, name string, rules []Rule, opts *Opti
 	}
 	rules = slices.Clone(rules)
 	return newLimiter(client, name, rules, opts, func(s *store) algorithm {
-		return &ruleSet{store: s, rules: rules, clock: clock.New(s.client)}
+		return &ruleSet{store: s, rules: rules, encodings: make([]ruleEncoding, len(rules))}
 	})
 }
 
@@ -74,18 +76,24 @@ func oneRule(a Algorithm, limit Limit, opts *Options) []Rule {
 	return []Rule{rule}
 }
 
-// A ruleSet keeps the states of all rules of a key in one hash. The clock selects the windows of
-// calendar limits.
+// A ruleSet keeps the states of all rules of a key in one hash.
 type ruleSet struct {
 	*store
-	rules []Rule
-	clock *clock.Clock
-	last  lastWindow
+	rules     []Rule
+	encodings []ruleEncoding // for each rule
+	skew      atomic.Int64   // how many microseconds Redis was ahead when it last refused a calendar window
 }
+
+type ruleEncoding struct {
+	lastEncoding
+	current, next lastWindow // of a calendar
+}
+
+const rulesSibling = "rules"
 
 func (s *ruleSet) check(i int, limit Limit) error {
 	err := limit.check(false)
-	if s.rules[i].Algorithm == TokenBucket && !limit.isCalendar() {
+	if s.rules[i].isBucket(limit) {
 		err = checkBucket(limit)
 	}
 	if err != nil {
@@ -95,84 +103,97 @@ func (s *ruleSet) check(i int, limit Limit) error {
 }
 
 func (s *ruleSet) decide(ctx context.Context, req request) (decision, error) {
-	key := s.key(req.key, "")
-	args, err := s.args(ctx, req.limits)
+	r, err := s.apply(ctx, req.effect(atMostOnce), req.key, req.limits, req.appendArgs)
 	if err != nil {
 		return decision{}, err
 	}
-	now, wait, states, err := s.countRules(ctx, key, req.n, req.patience, 0, args)
+	d, reports, err := r.decision(counting(req.limits))
 	if err != nil {
 		return decision{}, err
 	}
 	all := make([]RuleResult, len(req.limits))
 	for i, limit := range req.limits {
-		if limit.counts() {
-			all[i], states = s.ruleResult(i, limit, req.n, now, states), states[3:]
+		switch rule := s.rules[i]; {
+		case !limit.counts():
+			continue
+		case rule.isBucket(limit):
+			all[i] = bucketResult(limit, req.n, reports)
+		case rule.Algorithm == FixedWindow || limit.isCalendar():
+			all[i] = fixedResult(limit, req.n, int(reports[0]), micros(reports[1]), micros(reports[2]), micros(reports[3]))
+		default:
+			all[i] = slidingResult(limit, req.n, d.record.at, reports)
+		}
+		if reports = reports[reportSize:]; d.counted {
+			all[i].RetryAfter = 0
 		}
 	}
-	if wait > req.patience {
-		return combine(s.rules, req.limits, all), nil
-	}
-	for i := range all {
-		all[i].RetryAfter = 0
-	}
-	d := combine(s.rules, req.limits, all)
-	d.wait, d.record = wait, record{key: key, at: now + wait.Microseconds()}
+	combined := combine(s.rules, req.limits, all)
+	d.RuleResult, d.rules = combined.RuleResult, combined.rules
 	return d, nil
 }
 
-// args returns the arguments of the rules for which events have to be counted.
-func (s *ruleSet) args(ctx context.Context, limits []Limit) ([]any, error) {
-	args := make([]any, 0, 6*len(limits))
-	for i, limit := range limits {
-		name := s.rules[i].Name
-		switch {
-		case !limit.counts():
-		case limit.isCalendar():
-			now, err := s.now(ctx, s.clock)
-			if err != nil {
-				return nil, err
-			}
-			w := s.last.at(limit, now)
-			next := windowAt(limit, w.stop)
-			args = append(args, name, "c", limit.Events, w.start.UnixMicro(), w.stop.UnixMicro(), next.stop.UnixMicro())
-		case s.rules[i].Algorithm == TokenBucket:
-			r := rateOf(limit)
-			args = append(args, name, "b", r.cost, r.perMicro, r.empty, 0)
-		case s.rules[i].Algorithm == FixedWindow:
-			args = append(args, name, "f", limit.Events, limit.Per.Microseconds(), 0, 0)
-		default:
-			args = append(args, name, "s", limit.Events, limit.Per.Microseconds(), 0, 0)
+// counting returns for how many of the limits events are counted.
+func counting(limits []Limit) (n int) {
+	for _, limit := range limits {
+		if limit.counts() {
+			n++
 		}
 	}
-	return args, nil
+	return n
 }
 
-// ruleResult returns how a key stands with a rule, whose state consists of three numbers.
-func (s *ruleSet) ruleResult(i int, limit Limit, n int, now int64, state []int64) RuleResult {
-	if s.rules[i].Algorithm == TokenBucket && !limit.isCalendar() {
-		return rateOf(limit).ruleResult(limit, n, state[0])
+// apply runs rules.lua. Calendar windows are computed here, from a guess of the time. If the guess is
+// in the wrong window, the script changes nothing and tells the time.
+func (s *ruleSet) apply(ctx context.Context, effect effect, key string, limits []Limit, appendRequest func([]any) []any) (reply, error) {
+	now := time.Now().Add(micros(s.skew.Load()))
+	for range 3 {
+		r, err := s.runLocated(ctx, rulesScript, effect, key, rulesSibling, appendRequest(s.args(limits, now))...)
+		if err != nil || r.numbers[0] >= 0 {
+			return r, err
+		}
+		now = time.UnixMicro(-r.numbers[0])
+		s.skew.Store(time.Until(now).Microseconds())
 	}
-	c := counter{
-		limit: limit.Events, start: state[0], stop: state[0] + limit.Per.Microseconds(), used: int(state[1]), last: int(state[2]),
-		slides: s.rules[i].Algorithm == SlidingCounter && !limit.isCalendar(),
-	}
-	if limit.isCalendar() {
-		c.stop = s.last.at(limit, time.UnixMicro(c.start)).stop.UnixMicro()
-	}
-	return c.ruleResult(n, now)
+	return reply{}, fmt.Errorf("%w: its clock keeps jumping", ErrUnavailable)
 }
 
-func (s *ruleSet) correct(ctx context.Context, e *event, cost int) error {
-	args, err := s.args(ctx, e.limits)
-	if err == nil {
-		_, _, _, err = s.countRules(ctx, e.record.key, cost-e.cost, 0, e.record.at, args)
+// args returns the arguments of the rules for which events have to be counted.
+func (s *ruleSet) args(limits []Limit, now time.Time) []any {
+	args := append(make([]any, 0, 4+6*len(limits)), counting(limits))
+	for i, limit := range limits {
+		if !limit.counts() {
+			continue
+		}
+		e := &s.encodings[i]
+		args = append(args, e.of(limit, s.rules[i].encode).args...)
+		if limit.isCalendar() {
+			w := e.current.at(limit, now)
+			args = append(args, e.next.at(limit, w.stop).stop.Sub(w.stop).Microseconds(), w.start.UnixMicro(), w.stop.UnixMicro())
+		}
 	}
+	return args
+}
+
+func (r Rule) encode(limit Limit) *encoding {
+	digit := slidingDigit
+	switch {
+	case limit.isCalendar():
+		return &encoding{args: []any{r.Name, calendarTag(limit), limit.Events}}
+	case r.Algorithm == TokenBucket:
+		return &encoding{args: []any{r.Name, bucketTag(limit, rateOf(limit))}}
+	case r.Algorithm == FixedWindow:
+		digit = fixedDigit
+	}
+	return &encoding{args: []any{r.Name, digit + periodTag(limit.Per), limit.Events, limit.Per.Microseconds()}}
+}
+
+func (s *ruleSet) correct(ctx context.Context, c correction) error {
+	_, err := s.apply(ctx, atMostOnce, c.key, c.limits, c.appendArgs)
 	return err
 }
 
 func (s *ruleSet) reset(ctx context.Context, key string, _ []Limit) error {
-	return s.delete(ctx, s.key(key, ""), "hash")
+	return s.delete(ctx, key, rulesSibling, "hash")
 }
 
 // combine returns the decision of all rules. It adds the results of limits that are Unlimited or 0,
@@ -189,7 +210,7 @@ func combine(rules []Rule, limits []Limit, all []RuleResult) decision {
 		}
 		r.Name, r.window = rules[i].Name, limit.period()
 		d.wait, d.ResetAfter = max(d.wait, r.RetryAfter), max(d.ResetAfter, r.ResetAfter)
-		if r.Remaining < d.Remaining || r.Remaining == d.Remaining && r.more > d.more {
+		if r.Remaining < d.Remaining || (r.Remaining == d.Remaining && r.more > d.more) {
 			d.Limit, d.Remaining, d.more = r.Limit, r.Remaining, r.more
 		}
 	}

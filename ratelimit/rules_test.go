@@ -145,18 +145,28 @@ func TestRuleOfABucketBecomesACalendar(t *testing.T) {
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
 		var p plan
 		l, key := must(t)(algorithms["rule of bucket"](client(t, s), "x", ratelimit.PerMinute(7), p.options())), redistest.ID()
-		for range 2 {
-			bucket := take(t, l, key, 3)
-			require.True(t, bucket.Allowed)
-			p.set(ratelimit.Monthly(5, nil))
-			calendar := take(t, l, key, 5)
-			require.True(t, calendar.Allowed)
-			require.False(t, take(t, l, key, 1).Allowed)
-			p.set(ratelimit.Limit{})
-			require.True(t, take(t, l, key, 1).Allowed)
-			require.NoError(t, calendar.Refund(ctx))
-		}
+		s.MidHour(t)
+		require.True(t, take(t, l, key, 3).Allowed)
+		p.set(ratelimit.Monthly(5, nil))
+		calendar := take(t, l, key, 5)
+		require.True(t, calendar.Allowed)
+		p.set(ratelimit.Limit{})
+		require.True(t, take(t, l, key, 1).Allowed)
+		p.set(ratelimit.Monthly(5, nil))
+		require.False(t, take(t, l, key, 1).Allowed, "the month is still used up")
+		require.NoError(t, calendar.Refund(ctx))
+		require.Equal(t, 5, peek(t, l, key).Remaining)
 	})
+}
+
+func TestCalendarRuleFollowsAJumpOfTheClock(t *testing.T) {
+	t.Parallel()
+	s := redistest.Mini(t)
+	l := newRules(t, s, ratelimit.Rule{Name: "day", Limit: ratelimit.Daily(3, nil)})
+	for range 3 {
+		require.Equal(t, 3, admit(t, l, 5))
+		s.Advance(t, 72*time.Hour)
+	}
 }
 
 // Events that wait for one rule are counted in the others at the time at which they are allowed.

@@ -3,7 +3,6 @@ package ratelimit
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -23,19 +22,19 @@ type store struct {
 	client  *rediscall.Client
 	prefix  string
 	timeout time.Duration
-	recent  *recent // for fixed windows
+	log     failureLog
 
 	servers topology.PerServer[server]
 
 	clockKeys [16]string
 }
 
-func newStore(client redispatterns.Client, opts Options) (*store, error) {
+func newStore(client redispatterns.Client, name string, opts Options) (*store, error) {
 	c, err := rediscall.NewClient(client, opts.Timeout)
 	if err != nil {
 		return nil, err
 	}
-	s := &store{client: c, prefix: opts.Prefix, timeout: opts.Timeout}
+	s := &store{client: c, prefix: opts.Prefix, timeout: opts.Timeout, log: failureLog{limiter: name}}
 	for i := range s.clockKeys {
 		s.clockKeys[i] = opts.Prefix + strconv.Itoa(i)
 	}
@@ -49,7 +48,7 @@ func (s *store) clockKey() string { return s.clockKeys[rand.IntN(len(s.clockKeys
 // now returns the time of Redis as the clock estimates it.
 func (s *store) now(ctx context.Context, c *clock.Clock) (time.Time, error) {
 	estimate, ok := c.Estimate()
-	call, err := s.call(s.clockKey())
+	call, err := s.call(s.clockKey(), reads)
 	switch {
 	case ok && err != nil:
 		return estimate, nil
@@ -59,7 +58,7 @@ func (s *store) now(ctx context.Context, c *clock.Clock) (time.Time, error) {
 		return time.Time{}, err
 	}
 	now, err := c.Now(ctx, call.key)
-	return now, call.done(err)
+	return now, call.done(ctx, err)
 }
 
 // A server has some of the keys, and is a circuit breaker for them. After several slow failures in a
@@ -67,6 +66,7 @@ func (s *store) now(ctx context.Context, c *clock.Clock) (time.Time, error) {
 type server struct {
 	failures atomic.Int32
 	down     atomic.Pointer[downError]
+	logged   atomic.Pointer[callError] // a failure whose end is still to be logged
 }
 
 const (
@@ -83,20 +83,21 @@ type call struct {
 	store  *store
 	server *server
 	key    string
+	effect effect
 	began  time.Time
 }
 
 // call begins a call to the server of a key. It returns an error if that is down.
-func (s *store) call(key string) (call, error) {
-	c := call{store: s, server: s.servers.At(s.client.Server(key)), key: key, began: time.Now()}
+func (s *store) call(key string, effect effect) (call, error) {
+	c := call{store: s, server: s.servers.At(s.client.Server(key)), key: key, effect: effect, began: time.Now()}
 	if down := c.server.down.Load(); down != nil {
-		return c, down
+		return c, &callError{ErrUnavailable, down, c}
 	}
 	return c, nil
 }
 
-// done notes how a call has ended, and returns its error.
-func (c call) done(err error) error {
+// done notes how a call has ended, and classifies its error.
+func (c call) done(ctx context.Context, err error) error {
 	wrongType := isWrongType(err)
 	switch {
 	case err == nil || wrongType:
@@ -109,10 +110,25 @@ func (c call) done(err error) error {
 	case rediscall.IsReply(err):
 		c.server.replied()
 	}
-	if wrongType {
-		return fmt.Errorf("%w: key %q: %w", errWrongType, c.key, err)
+	switch {
+	case err == nil:
+		c.store.log.succeeded(ctx, c)
+		return nil
+	case wrongType:
+		return &callError{errWrongType, err, c}
+	case c.mayHaveWritten(err):
+		return &callError{ErrNoReply, err, c}
+	case errors.Is(err, context.Canceled):
+		return err
 	}
-	return err
+	return &callError{ErrUnavailable, err, c}
+}
+
+func (c call) mayHaveWritten(err error) bool {
+	if c.effect == reads {
+		return false
+	}
+	return rediscall.IsUnknown(err) || (!rediscall.IsReply(err) && !rediscall.IsUnsent(err))
 }
 
 // replied begins to count the failures anew.
@@ -139,7 +155,7 @@ func (c call) probe() {
 			cmd := redis.NewBoolCmd(ctx, "pexpire", c.key, 1, "gt")
 			return true, c.store.client.Process(ctx, cmd)
 		})
-		replied := err == nil || rediscall.IsReply(err) && !c.store.isSlow(began) // else it cannot write
+		replied := err == nil || (rediscall.IsReply(err) && !c.store.isSlow(began)) // else it cannot write
 		if replied || errors.Is(err, redis.ErrClosed) {
 			c.server.failures.Store(0)
 			c.server.down.Store(nil)
@@ -149,13 +165,6 @@ func (c call) probe() {
 		time.Sleep(probePause)
 	}
 }
-
-// errUse is a mistake of the caller, which no failure policy turns into a decision.
-var errUse = errors.New("wrong use")
-
-// errWrongType is a mistake in the configuration: another program, or a limiter with another
-// algorithm, uses the key.
-var errWrongType = fmt.Errorf("%w: the key is not that of this limiter", errUse)
 
 // A downError is returned instead of asking a server that is down. It does not wrap the cause,
 // which may be that the outcome of another call is unknown.

@@ -26,7 +26,7 @@ func TestSlidingWindowWritesTheDocumentedKey(t *testing.T) {
 		members := map[string]bool{}
 		for _, e := range entries {
 			member := e.Member.(string)
-			require.Regexp(t, `^[1-8]\d{14}000[0-2]$`, member)
+			require.Regexp(t, `^[1-8]05400\d{12}$`, member)
 			_, err := strconv.ParseInt(member, 10, 64)
 			require.NoError(t, err, "small in Redis: an integer")
 			members[member] = true

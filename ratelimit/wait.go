@@ -2,142 +2,312 @@ package ratelimit
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
-// horizon is how far ahead events are counted for callers of Wait. If their process dies, and
-// sometimes if they are canceled, the events remain counted for that time. Callers with a longer
-// wait ask again.
-const horizon = time.Minute
+// A waiter reserves its events in Redis and sleeps until their time. A canceled reservation cannot
+// always be given back, so a process makes many reservations that are near, but only one that is far.
+// The far one holds the place of the process among the others.
+const (
+	shortReach  = time.Second // what is near
+	nearWindows = 10          // what is near for a fixed window, which can give back any reservation
+	horizon     = time.Minute // the farthest reservation; the scripts rely on it
 
-// longestPause is after how long a caller with a longer wait looks whether the key was reset or has
-// got a higher limit.
-const longestPause = 30 * time.Second
+	// A waiter with a longer wait asks again this long before its time, and a step earlier for each
+	// slot that it has lost to another process.
+	firstLead = 50 * time.Second
+	leadStep  = 500 * time.Millisecond
 
-// Wait blocks until one event is allowed, and counts it. Callers are served in order. As
-// soon as it is clear that the event will not be allowed before ctx is done, Wait returns
-// ErrLimited.
+	// longestPause is after how long a waiter without a reservation looks whether the key was reset or
+	// has got a higher limit.
+	longestPause = 30 * time.Second
+
+	// maxWidth is how many queued waiters of a key ask Redis at once when they fall behind the rate.
+	maxWidth = 64
+)
+
+// Wait blocks until one event is allowed, and counts it. Callers of one Limiter are served in
+// order, and processes take turns. Wait returns ErrLimited as soon as it is clear that the event
+// will not be allowed before the deadline of ctx or within Options.MaxWait.
+//
+// Canceled calls delay others by at most a second, plus the events of one call per process.
 func (l *Limiter) Wait(ctx context.Context, key string) (Result, error) { return l.WaitN(ctx, key, 1) }
 
 // WaitN is like Wait for an event that costs n.
 func (l *Limiter) WaitN(ctx context.Context, key string, n int) (Result, error) {
 	r, err := l.wait(ctx, key, n)
-	return r, wrap("wait", key, err)
+	return r, l.wrap("wait", err)
 }
 
-func (l *Limiter) wait(ctx context.Context, key string, n int) (Result, error) {
-	r, err := l.reserve(ctx, key, n)
-	reserved := time.Now()
-	if err != nil || r.wait == 0 || rediscall.Sleep(ctx, r.wait) || time.Since(reserved) >= r.wait { // the event and the deadline may coincide
+// A waiter is one call of Wait.
+type waiter struct {
+	*ticket
+	limiter  *Limiter
+	key      string    // as the caller gave it
+	req      request   // with the latest limits
+	deadline time.Time // of the context or by MaxWait; zero if there is none
+	lead     time.Duration
+}
+
+func (l *Limiter) wait(ctx context.Context, key string, n int) (r Result, err error) {
+	req, err := l.newRequest(ctx, key, n, waiting)
+	if err != nil {
+		return Result{}, err
+	}
+	w := waiter{ticket: l.queue.join(lineID{req.key, l.limits[0]}, n), limiter: l, key: key, req: req, lead: firstLead}
+	defer func() { w.leave(err == nil && r.wait > 0) }()
+	w.deadline, _ = ctx.Deadline()
+	if l.opts.MaxWait > 0 && l.opts.MaxWait < w.left() {
+		w.deadline = time.Now().Add(l.opts.MaxWait)
+	}
+	if r, err = w.reserve(ctx); err != nil || r.wait == 0 {
 		return r, err
 	}
-	_ = r.Refund(ctx)
-	return Result{}, ctx.Err()
+	return w.sitOut(ctx, r)
 }
 
-// reserve counts n events for the time at which they are allowed. It returns when that is near.
-func (l *Limiter) reserve(ctx context.Context, key string, n int) (Result, error) {
-	inQueue := false
-	for {
-		asked, left := time.Now(), time.Duration(math.MaxInt64)
-		if deadline, ok := ctx.Deadline(); ok {
-			left = max(deadline.Sub(asked), 0)
-		}
-		patience := min(left, horizon)
-		if !inQueue && l != nil && l.queue.has(key) {
-			patience = peek // the others are first
-		}
-		r, err := l.ask(ctx, key, n, patience)
-		if r.cause != nil && l.opts.OnFailure == FailClosed {
-			r, err = Result{}, r.cause // it was denied only because Redis is unavailable
-		}
-		switch {
-		case err != nil || r.Allowed && patience != peek:
+// left returns how much longer the caller can wait.
+func (w *waiter) left() time.Duration {
+	if w.deadline.IsZero() {
+		return Never - 1
+	}
+	return max(time.Until(w.deadline), 0)
+}
+
+// reserve returns when the events are counted, for now or for a time within the horizon.
+func (w *waiter) reserve(ctx context.Context) (Result, error) {
+	turn := w.turn()
+	for first := true; ; first = false {
+		req, left, began := w.requestFor(turn), w.left(), time.Now()
+		r, err := w.ask(ctx, req)
+		if err != nil || (r.Allowed && turn.mayReserve) {
+			if !first && err == nil && r.wait == 0 {
+				w.widen(req.perRoundTrip(time.Since(began)))
+			}
+			w.limiter.observe(ctx, w.key, began, r, err)
 			return r, err
-		case r.RetryAfter > left || r.RetryAfter == Never:
+		}
+		if ahead := w.park(turn.mayReserve); first && !turn.isHead && !r.Allowed {
+			r.RetryAfter = max(r.RetryAfter, w.limiter.queueTime(req, r, ahead))
+		}
+		if r.RetryAfter > left {
+			w.limiter.observe(ctx, w.key, began, r, nil)
 			return r, ErrLimited
 		}
-		if !inQueue {
-			leave, err := l.queue.join(ctx, key)
-			if err != nil {
-				return Result{}, err
+		if turn.isHead {
+			if !req.nearOnly {
+				w.limiter.observe(ctx, w.key, began, r, nil)
 			}
-			defer leave()
-			inQueue = true
+			w.sleep(ctx, w.pause(req, r, turn))
 		}
-		if !l.sleepUntil(ctx, asked.Add(r.RetryAfter-horizon/2), key, n) {
-			return Result{}, ctx.Err()
+		if turn = w.awaitTurn(ctx); !turn.mayReserve || ctx.Err() != nil {
+			return w.giveUp(ctx, r)
+		}
+		if w.req, err = w.limiter.newRequest(ctx, w.key, req.n, waiting); err != nil {
+			return Result{}, err
 		}
 	}
 }
 
-// sleepUntil waits until due, or until it is clear that n events are allowed earlier. It reports
-// whether ctx is still valid then.
-func (l *Limiter) sleepUntil(ctx context.Context, due time.Time, key string, n int) bool {
+// requestFor returns what the waiter may ask for in a turn.
+func (w *waiter) requestFor(turn turn) request {
+	req := w.req
+	req.notBefore, req.maxWait = turn.notBefore, min(w.left(), horizon)
+	if !turn.mayReserve {
+		return req.asPeek()
+	}
+	if turn.served { // leave the slots at the horizon to processes that have waited in vain
+		req.maxWait = min(req.maxWait, w.lead+leadStep/2)
+	}
+	if req.nearOnly = !turn.isHead || time.Now().Before(turn.farUntil); req.nearOnly {
+		req.maxWait = min(req.maxWait, w.near(FromRedis))
+	}
+	return req
+}
+
+// ask decides a request, and tells the line how far ahead it has reserved.
+func (w *waiter) ask(ctx context.Context, req request) (Result, error) {
+	r, err := w.limiter.decide(ctx, req)
+	switch {
+	case r.cause != nil && w.limiter.opts.OnFailure == FailClosed:
+		return Result{}, r.cause // it was denied only because Redis is unavailable
+	case errors.Is(err, ErrNoReply):
+		w.reached(req.maxWait, w.near(FromRedis))
+	case r.Allowed && r.wait > 0:
+		w.reached(r.wait, w.near(r.Source))
+	}
+	return r, err
+}
+
+// hasWindows reports whether the source counts in the fixed windows of a single limit.
+func (w *waiter) hasWindows(source Source) bool {
+	rules := w.limiter.rules
+	return source == FromRedis && len(rules) == 1 && (rules[0].Algorithm == FixedWindow || w.req.limits[0].isCalendar())
+}
+
+// near returns how far ahead every waiter may reserve.
+func (w *waiter) near(source Source) time.Duration {
+	if w.hasWindows(source) {
+		return nearWindows * min(w.req.limits[0].Per, horizon)
+	}
+	return shortReach
+}
+
+// pause returns how long the head of a line sleeps after a denial.
+func (w *waiter) pause(req request, r Result, turn turn) time.Duration {
+	if near := w.near(r.Source); req.nearOnly && r.RetryAfter > near {
+		return min(time.Until(turn.farUntil), r.RetryAfter-near)
+	}
+	if r.RetryAfter <= req.maxWait { // a block, or a bucket after a downgrade, takes no reservations
+		return r.RetryAfter
+	}
+	w.lead = min(w.lead+leadStep, horizon-leadStep)
+	return r.RetryAfter - w.lead
+}
+
+// sleep waits for d, unless ctx ends or the events can be reserved sooner.
+func (w *waiter) sleep(ctx context.Context, d time.Duration) {
+	due := time.Now().Add(d)
 	for time.Until(due) > longestPause {
-		if !rediscall.Sleep(ctx, longestPause) {
-			return false
+		if !w.nap(ctx, longestPause) {
+			return
 		}
-		r, err := l.ask(ctx, key, n, peek)
+		r, err := w.limiter.ask(ctx, w.key, w.cost, peeking)
 		if err != nil || r.Source == FromFailurePolicy {
 			continue // an outage now does not matter
 		}
-		if sooner := time.Now().Add(r.RetryAfter - horizon/2); sooner.Before(due) {
+		if sooner := time.Now().Add(r.RetryAfter - w.lead); sooner.Before(due) {
 			due = sooner
 		}
 	}
-	return rediscall.Sleep(ctx, time.Until(due))
+	w.nap(ctx, time.Until(due))
 }
 
-// A queue holds the callers in this process whose events are too far ahead to be counted, in order
-// of arrival. Each asks Redis before it joins the queue, and again when it is the first for its key.
-type queue struct {
-	mu    sync.Mutex
-	turns map[string][]chan struct{} // of the callers for each key; that of the first is closed
-}
-
-func (q *queue) has(key string) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.turns[key]) > 0
-}
-
-// join returns when the caller is the first for the key. Then the caller must call leave.
-func (q *queue) join(ctx context.Context, key string) (leave func(), err error) {
-	turn := make(chan struct{})
-	q.mu.Lock()
-	if q.turns == nil {
-		q.turns = map[string][]chan struct{}{}
-	}
-	q.turns[key] = append(q.turns[key], turn)
-	if len(q.turns[key]) == 1 {
-		close(turn)
-	}
-	q.mu.Unlock()
-	leave = func() { q.leave(key, turn) }
+// nap waits for d. It reports false if ctx ends or the ticket is woken before.
+func (w *waiter) nap(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
 	select {
-	case <-turn:
-		return leave, nil
+	case <-timer.C:
+		return true
+	case <-w.wake:
 	case <-ctx.Done():
-		leave()
-		return nil, ctx.Err()
+	}
+	return false
+}
+
+// awaitTurn returns when the waiter may reserve, or has no time left.
+func (w *waiter) awaitTurn(ctx context.Context) turn {
+	for {
+		turn := w.turn()
+		if rediscall.ContextErr(ctx) != nil || turn.mayReserve || w.left() == 0 {
+			return turn
+		}
+		w.nap(ctx, min(w.left(), day))
 	}
 }
 
-func (q *queue) leave(key string, turn chan struct{}) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	i := slices.Index(q.turns[key], turn)
-	q.turns[key] = slices.Delete(q.turns[key], i, i+1)
-	switch {
-	case len(q.turns[key]) == 0:
-		delete(q.turns, key)
-	case i == 0:
-		close(q.turns[key][0])
+// giveUp ends a wait without a reservation. last is the latest decision.
+func (w *waiter) giveUp(ctx context.Context, last Result) (Result, error) {
+	err := ErrLimited
+	switch ended := rediscall.ContextErr(ctx); {
+	case errors.Is(ended, context.Canceled):
+		return Result{}, ended
+	case ended != nil:
+		err = fmt.Errorf("%w: %w", ErrLimited, ended)
 	}
+	last.Allowed, last.RetryAfter = false, max(last.RetryAfter, shortReach) // the waiters ahead need at least that
+	w.limiter.observe(ctx, w.key, time.Now(), last, nil)
+	return last, err
+}
+
+// sitOut sleeps until the time of a reservation, or cancels it if ctx ends before.
+func (w *waiter) sitOut(ctx context.Context, r Result) (Result, error) {
+	due := time.Now().Add(r.wait)
+	if r.Source == FromRedis {
+		w.hold(r.event.record.at)
+	} else {
+		w.hold(0)
+	}
+	if w.hasWindows(r.Source) {
+		r, due = w.moveUp(ctx, r, due)
+	}
+	if rediscall.Sleep(ctx, time.Until(due)) || !time.Now().Before(due) { // the event and the deadline may coincide
+		return r, nil
+	}
+	r.event.cancel(ctx)
+	return Result{}, ctx.Err()
+}
+
+// moveUp trades a reservation for one in an earlier fixed window that canceled waiters have freed.
+// The first waiter of each window looks once a second, and the others follow when it has moved.
+func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, time.Time) {
+	req, per := w.req, w.req.limits[0].Per
+	for time.Until(due) > max(per, shortReach) {
+		w.nap(ctx, shortReach)
+		if ctx.Err() != nil {
+			break
+		}
+		req.rough, req.notBefore, req.maxWait = true, w.previous(), max(time.Until(due)-per/2, 0)
+		if req.notBefore == w.at {
+			continue
+		}
+		if !w.isReserved(ctx, due) {
+			break
+		}
+		// Without its reply, the new reservation could not be canceled.
+		d, err := w.limiter.algorithm.decide(context.WithoutCancel(ctx), req)
+		if err != nil {
+			break
+		}
+		if d.counted {
+			due = time.Now().Add(d.wait)
+			r.event.cancel(ctx)
+			r = w.limiter.result(req, d)
+			w.hold(d.record.at)
+		}
+	}
+	return r, due
+}
+
+// isReserved reports whether the waiter's window still has its events. After Reset it has not, and
+// moving up would count them anew.
+func (w *waiter) isReserved(ctx context.Context, due time.Time) bool {
+	req, limit := w.req.asPeek(), w.req.limits[0]
+	req.rough, req.notBefore, req.n = true, w.at, limit.Events-w.cost+1 // fits only without them
+	d, err := w.limiter.algorithm.decide(ctx, req)
+	return err == nil && d.wait > time.Until(due)+limit.Per/2
+}
+
+// queueTime returns the least time until a denied request is served behind events that cost ahead.
+func (l *Limiter) queueTime(req request, denial Result, ahead int) time.Duration {
+	longest := 0.0
+	for i, rule := range denial.policies() {
+		limit, behindNext := req.limits[i], float64(ahead)+float64(req.n-rule.Remaining-1)
+		if !limit.counts() || behindNext < 0 {
+			continue
+		}
+		periods := behindNext / float64(limit.Events)
+		if !l.rules[i].isBucket(limit) {
+			periods = math.Floor(periods)
+		}
+		longest = max(longest, float64(rule.more)+periods*float64(limit.Per))
+	}
+	return time.Duration(min(longest, float64(maxPer)))
+}
+
+// perRoundTrip returns how many such requests must be under way at once to keep up with the fastest limit.
+func (req request) perRoundTrip(trip time.Duration) int {
+	events := 0.0
+	for _, limit := range req.limits {
+		if limit.counts() {
+			events = max(events, float64(limit.Events)*float64(trip)/float64(limit.Per))
+		}
+	}
+	return int(min(1+2*events/float64(req.n), maxWidth))
 }

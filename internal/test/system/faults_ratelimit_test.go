@@ -49,7 +49,7 @@ func isFailure(err error) bool {
 	return strings.HasPrefix(err.Error(), "ratelimit: ") && !errors.Is(err, ratelimit.ErrLimited)
 }
 
-func isUnknown(err error) bool { return strings.Contains(err.Error(), "outcome unknown") }
+func isUnknown(err error) bool { return errors.Is(err, ratelimit.ErrNoReply) }
 
 // isRefusal reports whether err is a failure after which nothing was counted.
 func isRefusal(err error) bool { return isFailure(err) && !isUnknown(err) }

@@ -46,7 +46,14 @@ func limits(c *calls, client redispatterns.Client) {
 	c.did("zadd", client.Process(c.ctx, ahead))
 	_, err = l.Allow(c.ctx, "ahead")
 	c.did("Limiter.Allow", err)
-	knows[ratelimit.Limiter](c, "Middleware", "ResultFrom")
+	l, err = ratelimit.NewTokenBucket(client, name, ratelimit.PerHour(1), &ratelimit.Options{Timeout: time.Minute, BlockFor: time.Minute})
+	c.did("New", err)
+	for range 3 { // in sibling keys; the second call starts a block
+		_, err = ratelimit.AllowAll(c.ctx, l.WithLimit(ratelimit.PerMinute(9)).For("ahead"), l.For("ahead"))
+		c.did("AllowAll", err)
+	}
+	c.did("Limiter.Reset", l.Reset(c.ctx, "ahead"))
+	knows[ratelimit.Limiter](c, "Middleware", "ResultFrom", "WithLimit", "For")
 }
 
 // fillWindow fills the window of l from another limiter.

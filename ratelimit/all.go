@@ -1,0 +1,48 @@
+package ratelimit
+
+import (
+	"context"
+	"errors"
+)
+
+// A Target is a Limiter and one of its keys. [Limiter.For] returns one for [AllowAll].
+type Target struct {
+	limiter *Limiter
+	key     string
+}
+
+// For returns a key of l as an argument for [AllowAll].
+func (l *Limiter) For(key string) Target { return Target{l, key} }
+
+// AllowAll allows one event only if every target does, such as a user and their organization. It
+// asks them in order, stops at the first denial or error, and refunds those that it asked before.
+//
+// The Result is the denial, or else that of the target with the least Remaining. Its Refund and
+// SetCost apply to all targets.
+//
+// The targets may be in different hash slots or on different servers, so AllowAll is not atomic. A
+// crash or a failed refund may leave an event counted, but never allows an extra one.
+func AllowAll(ctx context.Context, targets ...Target) (Result, error) {
+	if len(targets) == 0 {
+		return Result{}, errors.New("ratelimit: allow all: there are no targets, must be at least 1")
+	}
+	var tightest Result
+	var counted []*event
+	for i, target := range targets {
+		r, err := target.limiter.Allow(ctx, target.key)
+		if err != nil || !r.Allowed {
+			for _, e := range counted {
+				e.limiter.store.log.lost(ctx, e.setCost(ctx, "refund", 0))
+			}
+			return r, err
+		}
+		if r.event != nil {
+			counted = append(counted, r.event)
+		}
+		if i == 0 || r.Remaining < tightest.Remaining || (r.Remaining == tightest.Remaining && r.more > tightest.more) {
+			tightest = r
+		}
+	}
+	tightest.event, tightest.all = nil, counted
+	return tightest, nil
+}

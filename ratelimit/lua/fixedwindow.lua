@@ -1,0 +1,29 @@
+-- fixedwindow.lua counts n events in a window, unless that would exceed the limit.
+--
+-- KEYS[1]  the counter of the window
+-- KEYS[2]  a marker that waiters have gone on to the next window; absent if that is too far away
+-- ARGV[1]  n
+-- ARGV[2]  the limit
+-- ARGV[3]  how long a counter lives that has no TTL, in milliseconds
+-- ARGV[4]  "peek" to change nothing, "wait" if the caller goes on to the next window, or absent
+--
+-- Returns the count if the events fit. Otherwise the count, and 1 if the marker exists or else 0.
+local n, ttl, mode, value = tonumber(ARGV[1]), ARGV[3], ARGV[4], redis.call('GET', KEYS[1])
+if not value then
+  if mode == 'peek' then return 0 end
+  redis.call('SET', KEYS[1], ARGV[1], 'PX', ttl)
+  return n
+end
+if value ~= '0' and (#value > 16 or not string.match(value, '^[1-9]%d*$')) then
+  return redis.error_reply('WRONGTYPE the value is not a count')
+end
+local used = tonumber(value)
+if used + n <= tonumber(ARGV[2]) then
+  if mode == 'peek' then return used end
+  used = redis.call('INCRBY', KEYS[1], ARGV[1]) -- first, so that a full Redis can refuse it
+  redis.call('PEXPIRE', KEYS[1], ttl, 'NX')
+  return used
+end
+if KEYS[2] and mode == 'wait' then redis.call('SET', KEYS[2], '1', 'PX', ttl) end
+if mode ~= 'peek' then redis.pcall('PEXPIRE', KEYS[1], ttl, 'NX') end
+return {used, KEYS[2] and redis.call('GET', KEYS[2]) and 1 or 0}
