@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"log"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
@@ -21,7 +23,10 @@ type server struct {
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	handler, err := newServer(rdb)
 	if err != nil {
 		log.Fatal(err)
@@ -29,7 +34,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newServer(rdb *redis.Client) (http.Handler, error) {
+func newServer(rdb redis.UniversalClient) (http.Handler, error) {
 	perAddress, err := ratelimit.NewSlidingWindow(rdb, "login-address", ratelimit.PerMinute(10), nil)
 	if err != nil {
 		return nil, err

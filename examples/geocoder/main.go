@@ -12,8 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
@@ -25,7 +24,10 @@ type geocoder struct {
 var errBusy = errors.New("the geocoder is busy")
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer rdb.Close()
 	locks, err := lock.New(rdb, nil)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
@@ -24,7 +25,10 @@ type prompt struct {
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	handler, err := newGateway(rdb)
 	if err != nil {
 		log.Fatal(err)
@@ -32,7 +36,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newGateway(rdb *redis.Client) (http.Handler, error) {
+func newGateway(rdb redis.UniversalClient) (http.Handler, error) {
 	tokens, err := ratelimit.NewTokenBucket(rdb, "tokens", ratelimit.PerMinute(90_000), nil)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
@@ -20,7 +21,10 @@ type plan struct {
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	handler, err := newAPI(rdb)
 	if err != nil {
 		log.Fatal(err)
@@ -28,7 +32,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newAPI(rdb *redis.Client) (http.Handler, error) {
+func newAPI(rdb redis.UniversalClient) (http.Handler, error) {
 	limiter, err := newLimiter(rdb)
 	if err != nil {
 		return nil, err
@@ -38,7 +42,7 @@ func newAPI(rdb *redis.Client) (http.Handler, error) {
 	return limited(api), nil
 }
 
-func newLimiter(rdb *redis.Client) (*ratelimit.Limiter, error) {
+func newLimiter(rdb redis.UniversalClient) (*ratelimit.Limiter, error) {
 	tokyo, err := time.LoadLocation("Asia/Tokyo")
 	if err != nil {
 		return nil, err
