@@ -2,7 +2,10 @@ package redispatterns_test
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -28,35 +31,93 @@ func newRedis(t *testing.T) (*miniredis.Miniredis, *redis.Client) {
 	return server, rdb
 }
 
-func TestYourLimit(t *testing.T) {
-	server, rdb := newRedis(t)
-	limiter, err := ratelimit.NewSlidingWindow(rdb, "login", ratelimit.PerMinute(1), nil)
+func TestYourHandler(t *testing.T) {
+	type User struct {
+		Name string `redis:"name"`
+	}
+	_, rdb := newRedis(t)
+	store, err := session.New[User](rdb, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []bool{true, false} {
-		result, err := limiter.Allow(t.Context(), "alice")
-		if err != nil || result.Allowed != want {
-			t.Fatal(result, err)
+	sessions, err := session.NewManager(store, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	handler := sessions.Require(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if sess, err := sessions.Get(r.Context()); err == nil {
+			fmt.Fprint(w, "hello, ", sess.Data.Name)
 		}
+	}))
+
+	sess, err := store.Start(t.Context(), User{Name: "alice"})
+	if err != nil {
+		t.Fatal(err)
 	}
-	server.SetTime(time.Now().Add(time.Minute))
-	result, err := limiter.Allow(t.Context(), "alice")
-	if err != nil || !result.Allowed {
-		t.Fatal(result, err)
+	request, response := httptest.NewRequest("GET", "/me", nil), httptest.NewRecorder()
+	request.AddCookie(sessions.Cookie(sess))
+	handler.ServeHTTP(response, request)
+	if response.Body.String() != "hello, alice" {
+		t.Fatal(response.Code, response.Body)
 	}
+}
+
+// newVirtualRedis returns a client of an empty Redis that shares the clock of a synctest bubble.
+func newVirtualRedis(t *testing.T) *redis.Client {
+	server := miniredis.NewMiniRedis() // not started: the client calls it directly
+	server.ClockTTL(true)
+	rdb := redis.NewClient(&redis.Options{
+		Addr:   "127.0.0.1:6379",
+		Dialer: func(context.Context, string, string) (net.Conn, error) { return server.Dial() },
+	})
+	t.Cleanup(func() { rdb.Close() })
+	return rdb
+}
+
+func TestYourLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limiter, err := ratelimit.NewFixedWindow(newVirtualRedis(t), "export", ratelimit.Daily(1, nil), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []bool{true, false, true, false} {
+			result, err := limiter.Allow(t.Context(), "alice")
+			if err != nil || result.Allowed != want {
+				t.Fatal(result, err)
+			}
+			time.Sleep(result.RetryAfter) // a day passes at once
+		}
+	})
+}
+
+func TestVirtualTimeAdvancesEveryLimiter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rdb, hourly := newVirtualRedis(t), ratelimit.PerHour(1)
+		opts := &ratelimit.Options{DenyCache: 10, BlockFor: time.Minute}
+		check := func(limiter *ratelimit.Limiter, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, want := range []bool{true, false, true, false} {
+				result, err := limiter.Allow(t.Context(), "alice")
+				if err != nil || result.Allowed != want {
+					t.Fatal(result, err)
+				}
+				time.Sleep(result.RetryAfter)
+			}
+		}
+		check(ratelimit.NewFixedWindow(rdb, "fixed", hourly, opts))
+		check(ratelimit.NewSlidingWindow(rdb, "log", hourly, opts))
+		check(ratelimit.NewSlidingCounter(rdb, "counter", hourly, opts))
+		check(ratelimit.NewTokenBucket(rdb, "bucket", hourly, opts))
+		check(ratelimit.NewRules(rdb, "rules", []ratelimit.Rule{{Name: "day", Limit: ratelimit.Daily(1, nil)}}, opts))
+	})
 }
 
 func TestYourWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := miniredis.NewMiniRedis() // not started: the client calls it directly
-		server.ClockTTL(true)
-		rdb := redis.NewClient(&redis.Options{
-			Addr:   "127.0.0.1:6379",
-			Dialer: func(context.Context, string, string) (net.Conn, error) { return server.Dial() },
-		})
-		defer rdb.Close()
-		locks, err := lock.New(rdb, nil)
+		locks, err := lock.New(newVirtualRedis(t), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
