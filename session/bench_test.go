@@ -110,6 +110,39 @@ func TestRoundTrips(t *testing.T) {
 	})
 }
 
+func TestManagerRoundTrips(t *testing.T) {
+	t.Parallel()
+	s := redistest.Mini(t)
+	c := s.Client(t)
+	m, n := newManager(t, c, &indexed, nil), redistest.Count(c)
+	cacheScripts(t, newStore[user](t, c, nil))
+	lateSave := func(_ http.ResponseWriter, r *http.Request) error {
+		sess, err := m.Get(r.Context())
+		require.NoError(t, err)
+		s.Advance(t, 5*time.Minute)
+		n.Reset()
+		return writes["save"](sess, rename)
+	}
+	for name, tt := range map[string]struct {
+		data  user
+		op    func(http.ResponseWriter, *http.Request) error
+		trips int
+	}{
+		"guest: end":               {user{}, m.End, 2},
+		"guest: save, renewal due": {user{}, lateSave, 3},
+		"end":                      {tanaka, m.End, 3},
+		"save, renewal due":        {tanaka, lateSave, 4},
+		"end all":                  {tanaka, m.EndAll, 6},
+	} {
+		login(t, m, tt.data)
+		serve(m, func(w http.ResponseWriter, r *http.Request) {
+			n.Reset()
+			require.NoError(t, tt.op(w, r), name)
+			require.Equal(t, tt.trips, n.Trips(), name)
+		}, login(t, m, tt.data))
+	}
+}
+
 func changeAndSave(ctx context.Context, store *session.Store[user], token string) error {
 	sess, err := store.Load(ctx, token)
 	if err != nil {

@@ -11,5 +11,5 @@ local time = redis.call('TIME')
 local created = tonumber(time[1]) * 1000000 + tonumber(time[2])
 local now = math.floor(created / 1000)
 redis.call('HSET', KEYS[1], '_c', string.format('%.0f %s %s %.0f', created, ARGV[1], ARGV[2], now), unpack(ARGV, 3))
-redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', now + math.min(tonumber(ARGV[1]), tonumber(ARGV[2]))))
+redis.call('PEXPIRE', KEYS[1], string.format('%.0f', math.min(tonumber(ARGV[1]), tonumber(ARGV[2]))))
 return created

@@ -19,6 +19,7 @@ func TestDeprecatedStore(t *testing.T) {
 	store := newStore[user](t, c, &indexed)
 	sess, err := store.Create(ctx, tanaka)
 	require.NoError(t, err)
+	require.Equal(t, 30*time.Minute, c.TTL(ctx, "session:"+sess.ID).Val())
 	uses := map[string]func() error{
 		"save":   func() error { return store.Save(ctx, sess) },
 		"update": func() error { return store.Update(ctx, sess, func(u *user) error { rename(u); return nil }) },
