@@ -276,3 +276,37 @@ func TestSCSParallelRequests(t *testing.T) {
 		require.Zero(t, failed)
 	})
 }
+
+func TestGorillaMaxAge(t *testing.T) {
+	t.Parallel()
+	server := redistest.Mini(t)
+	inner, err := session.New[sessionadapters.GorillaRecord](server.Client(t), nil)
+	require.NoError(t, err)
+	store := &sessionadapters.Gorilla{Store: inner}
+	s := sessions.NewSession(store, "sid")
+	s.Values["user"] = "tanaka"
+	save := func(maxAge time.Duration) {
+		s.Options = &sessions.Options{MaxAge: int(maxAge.Seconds())}
+		require.NoError(t, store.Save(httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder(), s))
+	}
+	opensAfter := func(d time.Duration) bool {
+		server.Advance(t, d)
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.AddCookie(&http.Cookie{Name: "sid", Value: s.ID})
+		got, err := store.New(r, "sid")
+		require.NoError(t, err)
+		return got.Values["user"] == "tanaka"
+	}
+	save(0)
+	for range 2 {
+		require.True(t, opensAfter(20*time.Minute), "without MaxAge, a read renews")
+	}
+	for range 2 {
+		save(30 * 24 * time.Hour)
+		require.True(t, opensAfter(29*24*time.Hour), "beyond the timeouts of the Store")
+	}
+	save(time.Minute)
+	require.True(t, opensAfter(40*time.Second))
+	require.False(t, opensAfter(40*time.Second), "with MaxAge, only Save renews")
+	require.Empty(t, server.Mini.Keys())
+}

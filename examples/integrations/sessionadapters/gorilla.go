@@ -2,9 +2,11 @@ package sessionadapters
 
 import (
 	"bytes"
+	"context"
 	"encoding/gob"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/gorilla/sessions"
 
@@ -12,6 +14,9 @@ import (
 )
 
 // Gorilla is a store for github.com/gorilla/sessions. The ID of a session there is the token here.
+//
+// With a positive MaxAge, a session lasts that long after its last Save, like its cookie, and at most
+// 400 days in all. With MaxAge 0 it has the timeouts of the Store.
 type Gorilla struct {
 	Store   *session.Store[GorillaRecord]
 	Options sessions.Options // of the cookies
@@ -20,6 +25,7 @@ type Gorilla struct {
 // GorillaRecord is the data of a session: all values, encoded with encoding/gob.
 type GorillaRecord struct {
 	Values []byte `redis:"values"`
+	MaxAge int    `redis:"max_age,omitempty"` // in seconds
 }
 
 // Get implements sessions.Store.
@@ -36,7 +42,10 @@ func (g *Gorilla) New(r *http.Request, name string) (*sessions.Session, error) {
 	if err != nil {
 		return s, nil
 	}
-	stored, err := g.Store.Load(r.Context(), cookie.Value)
+	stored, err := g.Store.Peek(r.Context(), cookie.Value)
+	if err == nil && stored.Data.MaxAge == 0 {
+		err = stored.Save(r.Context()) // changes nothing, but counts as use
+	}
 	if errors.Is(err, session.ErrNotFound) {
 		return s, nil
 	}
@@ -71,22 +80,50 @@ func (g *Gorilla) Save(r *http.Request, w http.ResponseWriter, s *sessions.Sessi
 	if err := gob.NewEncoder(&values).Encode(s.Values); err != nil {
 		return err
 	}
-	if s.ID == "" {
-		made, err := g.Store.Start(ctx, GorillaRecord{values.Bytes()})
-		if err != nil {
-			return err
-		}
-		s.ID = made.Token()
-	} else {
-		stored, err := g.Store.Load(ctx, s.ID)
-		if err != nil {
-			return err // ErrNotFound if the session has ended
-		}
-		stored.Data.Values = values.Bytes()
-		if err := stored.Save(ctx); err != nil {
-			return err
-		}
+	token, err := g.save(ctx, s.ID, GorillaRecord{Values: values.Bytes(), MaxAge: s.Options.MaxAge})
+	if err != nil {
+		return err
 	}
+	s.ID = token
 	http.SetCookie(w, sessions.NewCookie(s.Name(), s.ID, s.Options))
 	return nil
 }
+
+// save returns the token that has the record. A session keeps its timeouts, so another MaxAge replaces it.
+func (g *Gorilla) save(ctx context.Context, token string, record GorillaRecord) (string, error) {
+	if token == "" {
+		started, err := g.start(ctx, record)
+		return started.Token(), err
+	}
+	stored, err := g.Store.Load(ctx, token)
+	if err != nil {
+		return "", err // ErrNotFound if the session has ended
+	}
+	if stored.Data.MaxAge == record.MaxAge {
+		stored.Data = record
+		return token, stored.Save(ctx)
+	}
+	started, err := g.start(ctx, record)
+	if err != nil {
+		return "", err
+	}
+	return started.Token(), stored.End(ctx)
+}
+
+func (g *Gorilla) start(ctx context.Context, record GorillaRecord) (*session.Session[GorillaRecord], error) {
+	if record.MaxAge == 0 {
+		return g.Store.Start(ctx, record)
+	}
+	// Remember gives a session its own idle timeout. The cookie that it sets is not needed.
+	manager, err := session.NewManager(g.Store, nil)
+	if err != nil {
+		return nil, err
+	}
+	const longest = 400 * 24 * 60 * 60
+	idle := time.Duration(min(record.MaxAge, longest)) * time.Second
+	return manager.Remember(discardHeader{}, new(http.Request).WithContext(ctx), record, idle)
+}
+
+type discardHeader struct{ http.ResponseWriter }
+
+func (discardHeader) Header() http.Header { return http.Header{} }

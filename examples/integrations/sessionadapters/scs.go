@@ -86,9 +86,13 @@ func (s *SCS) CommitCtx(ctx context.Context, token string, data []byte, expiry t
 	return err
 }
 
-// DeleteCtx implements scs.CtxStore.
+// DeleteCtx implements scs.CtxStore. It avoids EndAll, which would leave a revocation record for each token.
 func (s *SCS) DeleteCtx(ctx context.Context, token string) error {
-	return s.store.EndAll(ctx, digest(token))
+	found, err := s.store.List(ctx, digest(token))
+	for _, sess := range found {
+		err = errors.Join(err, sess.End(ctx))
+	}
+	return err
 }
 
 // Find implements scs.Store.
