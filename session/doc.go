@@ -1,5 +1,6 @@
-// Package session keeps users logged in across servers and deployments. A session is a
-// Redis hash that expires. Its fields are those of a struct that you define.
+// Package session provides server-side HTTP sessions with idle and absolute timeouts. A
+// session is a Redis hash whose fields are those of a struct that you define. The browser
+// holds a random token in a cookie that is Secure, HttpOnly and SameSite=Lax.
 //
 //	type User struct {
 //		ID   int64  `redis:"user_id"`
@@ -10,16 +11,21 @@
 //	...
 //	sessions, err := session.NewManager(store, nil)
 //	...
+//	mux.Handle("GET /account", sessions.RequireUser(account))
 //	http.ListenAndServe(addr, sessions.Middleware(mux))
 //
 // Handlers call [Manager.Start] at login, [Manager.Get] to read the session and
 // [Manager.End] at logout. To change a session, they call [Session.Save] or
-// [Session.Update].
+// [Session.Update], an atomic read-modify-write.
+//
+// A session whose user field is zero belongs to a guest. [Manager.GetOrStart] starts one
+// for a cart or a flash message. [Manager.RequireUser] and [Manager.RequireFunc] keep
+// guests out.
 //
 // Concurrent requests that change different fields do not overwrite each other. A
 // session that has ended stays ended, even if a slow request saves it afterwards.
 //
-// [ErrNotFound] means that the user is not logged in. After any other error this is
+// [ErrNotFound] means that there is no session. After any other error this is
 // unknown, for example because Redis is unavailable. Answer it with status 503, not
 // with the login page.
 //

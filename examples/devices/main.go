@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log"
@@ -10,8 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/session"
 )
 
@@ -20,12 +20,11 @@ type User struct {
 	Device string `redis:"device"`
 }
 
-type account struct {
-	sessions *session.Manager[User]
-}
-
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	// Insecure allows http on localhost. In production, pass nil instead.
 	handler, err := newAccount(rdb, &session.ManagerOptions{Insecure: true})
 	if err != nil {
@@ -34,7 +33,7 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newAccount(rdb *redis.Client, opts *session.ManagerOptions) (http.Handler, error) {
+func newAccount(rdb redispatterns.Client, opts *session.ManagerOptions) (http.Handler, error) {
 	store, err := session.New[User](rdb, &session.Options{UserField: "user_id", MaxPerUser: 5})
 	if err != nil {
 		return nil, err
@@ -43,21 +42,22 @@ func newAccount(rdb *redis.Client, opts *session.ManagerOptions) (http.Handler, 
 	if err != nil {
 		return nil, err
 	}
-	a := account{sessions}
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /login", a.login)
-	mux.Handle("POST /password", sessions.Require(http.HandlerFunc(a.changePassword)))
-	mux.Handle("GET /devices", sessions.Require(http.HandlerFunc(a.list)))
-	mux.Handle("DELETE /devices/{id}", sessions.Require(http.HandlerFunc(a.logOutOne)))
-	mux.Handle("DELETE /devices", sessions.Require(http.HandlerFunc(a.logOutEverywhere)))
+	mux.Handle("POST /login", login(sessions))
+	mux.Handle("POST /password", sessions.RequireUser(changePassword(sessions)))
+	mux.Handle("GET /devices", sessions.RequireUser(list(sessions)))
+	mux.Handle("DELETE /devices/{id}", sessions.RequireUser(logOutOne(sessions)))
+	mux.Handle("DELETE /devices", sessions.RequireUser(logOutEverywhere(sessions)))
 	return mux, nil
 }
 
-func (a account) login(w http.ResponseWriter, r *http.Request) {
-	// Check the password here.
-	user := User{ID: 42, Device: r.UserAgent()}
-	if _, err := a.sessions.Start(w, r, user); err != nil {
-		fail(w, r, err)
+func login(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		// Check the password here.
+		user := User{ID: 42, Device: r.UserAgent()}
+		if _, err := sessions.Start(w, r, user); err != nil {
+			fail(w, r, err)
+		}
 	}
 }
 
@@ -68,50 +68,58 @@ type device struct {
 	Current  bool      `json:"current"`
 }
 
-func (a account) list(w http.ResponseWriter, r *http.Request) {
-	current, err := a.sessions.Get(r.Context())
-	if err != nil {
-		fail(w, r, err)
-		return
-	}
-	all, err := a.sessions.List(r.Context())
-	if err != nil {
-		fail(w, r, err)
-		return
-	}
-	devices := make([]device, len(all))
-	for i, sess := range all {
-		devices[i] = device{sess.ID, sess.Data.Device, sess.LastSeen, sess.ID == current.ID}
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(devices)
-}
-
-func (a account) logOutOne(w http.ResponseWriter, r *http.Request) {
-	err := a.sessions.EndByID(r.Context(), r.PathValue("id"))
-	if errors.Is(err, session.ErrNotFound) {
-		http.Error(w, "no such device", http.StatusNotFound)
-		return
-	}
-	if err != nil {
-		fail(w, r, err)
+func list(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		current, err := sessions.Get(r.Context())
+		if err != nil {
+			fail(w, r, err)
+			return
+		}
+		all, err := sessions.List(r.Context())
+		if err != nil {
+			fail(w, r, err)
+			return
+		}
+		devices := make([]device, len(all))
+		for i, sess := range all {
+			devices[i] = device{sess.ID, sess.Data.Device, sess.LastSeen, sess.ID == current.ID}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(devices)
 	}
 }
 
-func (a account) logOutEverywhere(w http.ResponseWriter, r *http.Request) {
-	if err := a.sessions.EndAll(w, r); err != nil {
-		fail(w, r, err)
+func logOutOne(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		err := sessions.EndByID(r.Context(), r.PathValue("id"))
+		if errors.Is(err, session.ErrNotFound) {
+			http.Error(w, "no such device", http.StatusNotFound)
+			return
+		}
+		if err != nil {
+			fail(w, r, err)
+		}
 	}
 }
 
-func (a account) changePassword(w http.ResponseWriter, r *http.Request) {
-	// Store the new password here.
-	if err := a.sessions.EndOthers(r.Context()); err != nil {
-		fail(w, r, err)
-		return
+func logOutEverywhere(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := sessions.EndAll(w, r); err != nil {
+			fail(w, r, err)
+		}
 	}
-	if _, err := a.sessions.Rotate(w, r); err != nil {
-		fail(w, r, err)
+}
+
+func changePassword(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		// Store the new password here.
+		if err := sessions.EndOthers(r.Context()); err != nil {
+			fail(w, r, err)
+			return
+		}
+		if _, err := sessions.Rotate(w, r); err != nil {
+			fail(w, r, err)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log"
@@ -10,8 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/session"
 )
 
@@ -19,12 +19,11 @@ type User struct {
 	ID int64 `redis:"user_id"`
 }
 
-type api struct {
-	sessions *session.Manager[User]
-}
-
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	handler, err := newAPI(rdb)
 	if err != nil {
 		log.Fatal(err)
@@ -32,8 +31,8 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newAPI(rdb *redis.Client) (http.Handler, error) {
-	store, err := session.New[User](rdb, nil)
+func newAPI(rdb redispatterns.Client) (http.Handler, error) {
+	store, err := session.New[User](rdb, &session.Options{UserField: "user_id"})
 	if err != nil {
 		return nil, err
 	}
@@ -41,39 +40,44 @@ func newAPI(rdb *redis.Client) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := api{sessions}
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /app/login", a.login)
-	mux.HandleFunc("POST /app/logout", a.logout)
-	mux.HandleFunc("GET /app/me", a.me)
+	mux.Handle("POST /app/login", login(sessions))
+	mux.Handle("POST /app/logout", logout(sessions))
+	mux.Handle("GET /app/me", sessions.RequireUser(me(sessions)))
 	return sessions.Middleware(mux), nil
 }
 
-func (a api) login(w http.ResponseWriter, r *http.Request) {
-	// Check the password here.
-	sess, err := a.sessions.Remember(w, r, User{ID: 42}, 90*24*time.Hour)
-	if err != nil {
-		fail(w, r, err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"token": sess.Token()})
-}
-
-func (a api) logout(w http.ResponseWriter, r *http.Request) {
-	if err := a.sessions.End(w, r); err != nil {
-		fail(w, r, err)
+func login(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		// Check the password here.
+		sess, err := sessions.Remember(w, r, User{ID: 42}, 90*24*time.Hour)
+		if err != nil {
+			fail(w, r, err)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(map[string]string{"token": sess.Token()})
 	}
 }
 
-func (a api) me(w http.ResponseWriter, r *http.Request) {
-	sess, err := a.sessions.Get(r.Context())
-	if err != nil {
-		fail(w, r, err)
-		return
+func logout(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := sessions.End(w, r); err != nil {
+			fail(w, r, err)
+		}
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]int64{"id": sess.Data.ID})
+}
+
+func me(sessions *session.Manager[User]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		sess, err := sessions.Get(r.Context())
+		if err != nil {
+			fail(w, r, err)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(map[string]int64{"id": sess.Data.ID})
+	}
 }
 
 // fail responds to an error of package session.

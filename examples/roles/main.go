@@ -9,8 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/session"
 )
 
@@ -29,7 +28,10 @@ type admin struct {
 }
 
 func main() {
-	rdb := redis.NewClient(&redis.Options{Addr: "localhost:6379", ContextTimeoutEnabled: true})
+	rdb, err := redispatterns.Connect(context.Background(), "localhost:6379")
+	if err != nil {
+		log.Fatal(err)
+	}
 	// Insecure allows http on localhost. In production, pass nil instead.
 	handler, err := newAdmin(rdb, &session.ManagerOptions{Insecure: true})
 	if err != nil {
@@ -38,19 +40,25 @@ func main() {
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newAdmin(rdb *redis.Client, opts *session.ManagerOptions) (http.Handler, error) {
+func newAdmin(rdb redispatterns.Client, opts *session.ManagerOptions) (http.Handler, error) {
 	store, err := session.New[User](rdb, &session.Options{UserField: "user_id"})
 	if err != nil {
 		return nil, err
 	}
-	sessions, err := session.NewManager(store, opts)
+	var options session.ManagerOptions
+	if opts != nil {
+		options = *opts
+	}
+	options.OnMissing, options.OnForbidden = forbid, forbid // strangers and members get the same answer
+	sessions, err := session.NewManager(store, &options)
 	if err != nil {
 		return nil, err
 	}
 	a := admin{store, sessions, newDatabase()}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /login", a.login)
-	mux.HandleFunc("PUT /users/{id}/role", a.setRole)
+	adminsOnly := sessions.RequireFunc(func(u User) bool { return u.Role == "admin" })
+	mux.Handle("PUT /users/{id}/role", adminsOnly(http.HandlerFunc(a.setRole)))
 	return sessions.Middleware(mux), nil
 }
 
@@ -66,15 +74,7 @@ func (a admin) login(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a admin) setRole(w http.ResponseWriter, r *http.Request) {
-	sess, err := a.sessions.Get(r.Context())
-	if errors.Is(err, session.ErrNotFound) || err == nil && sess.Data.Role != "admin" {
-		http.Error(w, "administrators only", http.StatusForbidden)
-		return
-	}
-	if err == nil {
-		err = a.changeRole(r.Context(), r.PathValue("id"), r.FormValue("role"))
-	}
-	if err != nil {
+	if err := a.changeRole(r.Context(), r.PathValue("id"), r.FormValue("role")); err != nil {
 		fail(w, r, err)
 	}
 }
@@ -88,6 +88,10 @@ func (a admin) changeRole(ctx context.Context, user, role string) error {
 		u.Role = role
 		return nil
 	})
+}
+
+func forbid(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "administrators only", http.StatusForbidden)
 }
 
 // fail responds to an error of package session.

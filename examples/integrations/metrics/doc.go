@@ -1,2 +1,2 @@
-// Package metrics counts the events of locks and rate limits with Prometheus and OpenTelemetry.
+// Package metrics counts the events of sessions, locks and rate limits with Prometheus and OpenTelemetry.
 package metrics

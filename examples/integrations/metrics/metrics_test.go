@@ -14,6 +14,7 @@ import (
 
 	"github.com/redispatterns/redispatterns/lock"
 	"github.com/redispatterns/redispatterns/ratelimit"
+	"github.com/redispatterns/redispatterns/session"
 )
 
 func TestPrometheus(t *testing.T) {
@@ -41,6 +42,26 @@ func TestOpenTelemetry(t *testing.T) {
 	require.NoError(t, reader.Collect(ctx, &got))
 	events := got.ScopeMetrics[0].Metrics[0].Data.(metricdata.Sum[int64])
 	require.Len(t, events.DataPoints, 2, "acquired and released")
+}
+
+func TestSessions(t *testing.T) {
+	t.Parallel()
+	registry, reader, ctx := prometheus.NewRegistry(), sdk.NewManualReader(), context.Background()
+	otel, err := otelSessions(sdk.NewMeterProvider(sdk.WithReader(reader)).Meter("test"))
+	require.NoError(t, err)
+	for _, observer := range []session.Observer{prometheusSessions(registry), otel} {
+		store, err := session.New[struct{}](newRedis(t), &session.Options{Observer: observer})
+		require.NoError(t, err)
+		sess, err := store.Start(ctx, struct{}{})
+		require.NoError(t, err)
+		require.NoError(t, sess.End(ctx))
+	}
+	n, err := testutil.GatherAndCount(registry, "session_events_total")
+	require.NoError(t, err)
+	require.Equal(t, 2, n, "started and ended")
+	var got metricdata.ResourceMetrics
+	require.NoError(t, reader.Collect(ctx, &got))
+	require.Len(t, got.ScopeMetrics[0].Metrics[0].Data.(metricdata.Sum[int64]).DataPoints, 2)
 }
 
 func newRedis(t *testing.T) *redis.Client {

@@ -7,6 +7,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/redispatterns/redispatterns/lock"
+	"github.com/redispatterns/redispatterns/session"
 )
 
 // otelLocks returns a function for lock.Options.Observe.
@@ -25,4 +26,15 @@ func otelLocks(meter metric.Meter) (func(context.Context, lock.Event), error) {
 			waited.Record(ctx, e.Waited.Seconds())
 		}
 	}, nil
+}
+
+// otelSessions returns a value for session.Options.Observer.
+func otelSessions(meter metric.Meter) (session.Observer, error) {
+	events, err := meter.Int64Counter("session.events")
+	if err != nil {
+		return nil, err
+	}
+	return session.ObserverFunc(func(ctx context.Context, e session.Event) {
+		events.Add(ctx, 1, metric.WithAttributes(attribute.String("event", e.Kind.String())))
+	}), nil
 }

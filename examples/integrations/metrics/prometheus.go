@@ -9,6 +9,7 @@ import (
 
 	"github.com/redispatterns/redispatterns/lock"
 	"github.com/redispatterns/redispatterns/ratelimit"
+	"github.com/redispatterns/redispatterns/session"
 )
 
 // prometheusLocks returns a function for lock.Options.Observe.
@@ -34,4 +35,12 @@ func prometheusLimits(registry prometheus.Registerer) func(context.Context, rate
 		}
 		decisions.WithLabelValues(e.Name, strconv.FormatBool(e.Result.Allowed), source).Inc()
 	}
+}
+
+// prometheusSessions returns a value for session.Options.Observer.
+func prometheusSessions(registry prometheus.Registerer) session.Observer {
+	events := promauto.With(registry).NewCounterVec(prometheus.CounterOpts{Name: "session_events_total"}, []string{"event"})
+	return session.ObserverFunc(func(_ context.Context, e session.Event) {
+		events.WithLabelValues(e.Kind.String()).Inc() // not the user, which would create too many time series
+	})
 }
