@@ -98,7 +98,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 			return
 		}
 	}
-	inner := r.WithContext(context.WithValue(r.Context(), resultOf{m.limiter}, result))
+	inner := r.WithContext(&resultContext{r.Context(), m.limiter, result})
 	// A logger outside may read the pattern, and the server deletes the files of the form.
 	defer func() { r.Pattern, r.MultipartForm = inner.Pattern, inner.MultipartForm }()
 	next.ServeHTTP(w, inner)
@@ -152,13 +152,33 @@ func (l *Limiter) allowRequest(r *http.Request, key KeyFunc, cost int) (Result, 
 	return result, err
 }
 
-// resultOf is the key of a Limiter's Result in the context of a request.
-type resultOf struct{ limiter *Limiter }
+// A resultContext carries the Result of a Limiter's Middleware, under two keys.
+type resultContext struct {
+	context.Context
+	limiter *Limiter
+	result  Result
+}
+
+type (
+	resultOf      struct{ limiter *Limiter }
+	resultOfViews struct{ shared algorithm } // a Limiter and its views have the same
+)
+
+func (c *resultContext) Value(key any) any {
+	if key == (resultOf{c.limiter}) || key == (resultOfViews{c.limiter.algorithm}) {
+		return c.result
+	}
+	return c.Context.Value(key)
+}
 
 // ResultFrom returns the result that l's Middleware obtained for the current request.
+// Failing that, it returns the innermost result of a limiter related to l by WithLimit.
 // It reports false if there is none.
 func (l *Limiter) ResultFrom(ctx context.Context) (Result, bool) {
 	r, ok := ctx.Value(resultOf{l}).(Result)
+	if !ok && l != nil {
+		r, ok = ctx.Value(resultOfViews{l.algorithm}).(Result)
+	}
 	return r, ok
 }
 

@@ -306,7 +306,7 @@ func TestResetAsEpoch(t *testing.T) {
 				l := must(t)(algorithms[name](client(t, s), "x", ratelimit.PerMinute(1), nil))
 				h := l.Middleware(user, &ratelimit.MiddlewareOptions{ResetAsEpoch: true, LegacyHeaders: legacy})(hello)
 				minute := time.Now().Truncate(time.Minute).Add(time.Minute)
-				redistest.Sleep(time.Until(minute)+20100*time.Millisecond)
+				redistest.Sleep(time.Until(minute) + 20100*time.Millisecond)
 				allowed, denied := get(h, "u"), get(h, "u")
 				want := strconv.FormatInt(minute.Unix()+afterMinute, 10)
 				require.Equal(t, want, allowed.Header.Get("X-RateLimit-Reset"), name)
@@ -392,8 +392,39 @@ func TestMiddlewareLogsTheCauseOf503(t *testing.T) {
 		}
 		require.Len(t, log.Lines(), 1)
 		require.Regexp(t, `level=ERROR .*limiter=api .*WRONGPASS`, log.Lines()[0])
+		require.NotContains(t, log.Lines()[0], "secret-key")
+		get(l.WithLimit(perDay(2)).Middleware(user, nil)(hello), "u")
+		require.Len(t, log.Lines(), 1, "views share the throttle")
 		redistest.Sleep(time.Minute)
 		get(h, "")
-		require.Regexp(t, `the session cannot be loaded.* suppressed=19`, log.Lines()[1])
+		require.Regexp(t, `the session cannot be loaded.* suppressed=20`, log.Lines()[1])
 	})
+}
+
+func TestMiddlewareOfAView(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"fixed window", "sliding window", "sliding counter", "token bucket"} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			l := must(t)(algorithms[name](client(t, s), "x", perDay(10), nil))
+			unrelated := must(t)(algorithms[name](client(t, s), "y", perDay(10), nil))
+			view := l.WithLimit(perDay(2))
+			var limits [3]int
+			h := view.Middleware(user, nil)(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				for i, asked := range []*ratelimit.Limiter{view, l, unrelated} {
+					result, _ := asked.ResultFrom(r.Context())
+					limits[i] = result.Limit
+				}
+			}))
+			for _, status := range []int{200, 200, 429} {
+				r := get(h, "u")
+				require.Equal(t, status, r.StatusCode, name)
+				require.Equal(t, `"x";q=2;w=86400`, r.Header.Get("RateLimit-Policy"), name)
+			}
+			require.Equal(t, [3]int{2, 2, 0}, limits, name)
+			require.Equal(t, 8, peek(t, l, "u").Remaining, name)
+			get(l.Middleware(user, nil)(h), "v")
+			require.Equal(t, [3]int{2, 10, 0}, limits, "%s: each finds its own result first", name)
+			require.Equal(t, 503, get(l.WithLimit(perDay(-1)).Middleware(user, nil)(hello), "u").StatusCode, name)
+		})
+	}
 }

@@ -83,7 +83,7 @@ func TestStartingAtForEachCustomer(t *testing.T) {
 				require.True(t, take(t, l, customer, 2).Allowed, name)
 				require.Equal(t, time.Until(at), take(t, l, customer, 1).RetryAfter, name)
 			}
-			redistest.Sleep(time.Until(renewal["a"])-time.Second)
+			redistest.Sleep(time.Until(renewal["a"]) - time.Second)
 			require.False(t, take(t, l, "a", 1).Allowed, name)
 			redistest.Sleep(time.Second)
 			require.True(t, take(t, l, "a", 2).Allowed, name)
