@@ -48,7 +48,7 @@ func (in *inspection) ask(ctx context.Context, args ...any) (fields map[string]s
 		return nil, nil
 	}
 	fields, err := topology.Fields(ctx, in.server, args...)
-	unavailable := redis.IsLoadingError(err) || redis.IsClusterDownError(err) || redis.HasErrorPrefix(err, "BUSY")
+	unavailable := redis.IsLoadingError(err) || redis.HasErrorPrefix(err, "BUSY")
 	if rediscall.IsReply(err) && !unavailable {
 		return nil, err
 	}

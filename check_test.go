@@ -105,6 +105,12 @@ func TestCheckCoversEveryMaster(t *testing.T) {
 	for _, addr := range cluster.Addrs {
 		require.NoError(t, tunedClient(t, addr, 0).Do(ctx, "config", "set", "appendonly", "yes", "lazyfree-lazy-expire", "yes").Err())
 	}
+	seed := tunedClient(t, cluster.Addrs[0], 0)
+	require.NoError(t, seed.ACLSetUser(ctx, "app", "on", ">x").Err())
+	connectFails(t, "app:x@"+cluster.Addrs[0], "slot map", "ACL")
+	require.NoError(t, seed.ACLSetUser(ctx, "app", "+cluster|slots").Err())
+	mustConnect(t, "app:x@"+cluster.Addrs[0])
+
 	rdb, last := mustConnect(t, cluster.Addrs[0]), tunedClient(t, cluster.Addrs[1], 0)
 	requireFindings(t, rdb)
 	requireFindings(t, last, "plain client.* => .*NewClusterClient")
@@ -116,6 +122,9 @@ func TestCheckCoversEveryMaster(t *testing.T) {
 	findings, err := redispatterns.Check(ctx, rdb)
 	require.ErrorContains(t, err, cluster.Addrs[0])
 	require.Len(t, findings, 1)
+
+	require.NoError(t, last.ClusterResetHard(ctx).Err()) // a node without slots
+	requireFindings(t, last, "plain client", "maxmemory-policy")
 }
 
 func TestCheckFails(t *testing.T) {

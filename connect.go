@@ -26,8 +26,9 @@ const connectTimeout = 4 * time.Second
 //
 // The result is a [*redis.Client], or a [*redis.ClusterClient] for a Cluster. It has
 // ContextTimeoutEnabled, DialerRetries 1, PipelinePoolSize -1, a ConnMaxIdleTime of 30 seconds and a
-// ConnMaxLifetime of 45 seconds with a jitter of 10. Parameters in the URL override these settings;
-// see [redis.ParseURL], [redis.ParseClusterURL] and [redis.ParseFailoverURL].
+// ConnMaxLifetime of 45 seconds with a jitter of 10. With Sentinel, DialTimeout is 1.5 seconds.
+// Parameters in the URL override these settings; see [redis.ParseURL],
+// [redis.ParseClusterURL] and [redis.ParseFailoverURL].
 //
 // Connect fails within five seconds if the server is unreachable, rejects the credentials, is a
 // replica or is older than Redis 7. The error names the cause and the cure, and never the password.

@@ -160,6 +160,10 @@ func TestConnectThroughSentinel(t *testing.T) {
 	require.Equal(t, "v", s.Client(t).Get(t.Context(), "k").Val())
 	require.IsType(t, &redis.ClusterClient{}, mustConnect(t, addr+"?master_name=mymaster&route_randomly=true"))
 
+	silent := redistest.Mini(t).Proxy(t)
+	silent.BlackHole(true)
+	mustConnect(t, silent.Addr()+"?master_name=mymaster&addr="+addr)
+
 	connectFails(t, addr, "is a Sentinel", "master_name")
 	connectFails(t, addr+"?master_name=other&addr="+addr, "check master_name")
 	connectFails(t, addr+"?master_name=mymaster&username=app&password=hunter2", "WRONGPASS", "is for Sentinel")

@@ -119,6 +119,10 @@ func addDefaults(query url.Values) {
 	setDefault("dialer_retries", "1")
 	setDefault("pipeline_pool_size", "-1")
 	setDefault("conn_max_idle_time", "30s")
+	if query.Has("master_name") {
+		// go-redis waits this long for a Sentinel that hangs, even if another has replied.
+		setDefault("dial_timeout", "1500ms")
+	}
 	if query.Get("conn_max_lifetime") == "" {
 		setDefault("conn_max_lifetime", "45s")
 		setDefault("conn_max_lifetime_jitter", "10s") // so that a pool does not reconnect all at once
