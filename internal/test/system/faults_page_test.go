@@ -102,7 +102,7 @@ These rules hold for one server, Sentinel and Cluster. [A Ring](#a-shard-of-a-ri
 failures.
 
 - **A failure is an error of its own.** It is never reported as 'ErrNotFound' or 'ErrNotAcquired'.
-  'Require' and 'Middleware' respond with 503, not with 401 or 429.
+  'RequireUser' and 'Middleware' respond with 503, not with 401 or 429.
 - **An unknown outcome has a name.** After 'ErrNoReply', Redis applied the change once or not at
   all. A timeout reported by a proxy counts as such.
 - **Rate limits have a failure policy.** 'Options.OnFailure' returns an error (the default), allows
