@@ -83,13 +83,19 @@ func (o *oracle) finalSessions(ctx context.Context, c *redis.Client) error {
 	return nil
 }
 
-// finalKeys waits until all keys have expired, except those that live longer: boards, results of
-// IncrementOnce, fences and indexes. Only boards may have no TTL.
+// isLongLived reports whether a key is meant to outlast the run.
+func isLongLived(key string) bool {
+	prefixes := []string{"session:~user:", "session:~revoked:", "ranking:~once:", "lock:~fence:"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// finalKeys waits until all keys have expired, except boards and long-lived ones. Only boards may
+// have no TTL.
 func finalKeys(ctx context.Context, c *redis.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	waiting, cancel := context.WithTimeout(ctx, 20*time.Second) // not for commands: the last look names the keys
 	defer cancel()
 	var forever error
-	err := until(ctx, "the keys are gone", func() error {
+	err := until(waiting, "the keys are gone", func() error {
 		keys, err := c.Keys(ctx, "*").Result()
 		if err != nil {
 			return err
@@ -102,8 +108,7 @@ func finalKeys(ctx context.Context, c *redis.Client) error {
 			}
 			board := strings.HasPrefix(key, "ranking:")
 			switch {
-			case ttl == -1 && board, ttl > 0 && strings.HasPrefix(key, "session:~user:"),
-				ttl > 0 && (strings.HasPrefix(key, "ranking:~once:") || strings.HasPrefix(key, "lock:~fence:")):
+			case ttl == -1 && board, ttl > 0 && isLongLived(key):
 			case ttl == -1:
 				forever = fmt.Errorf("%s has no TTL", key)
 				return nil
