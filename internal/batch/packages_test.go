@@ -105,6 +105,11 @@ func batchesBoards(t *testing.T, c redispatterns.Client, w *wire) {
 		assert.NoError(t, err)
 		assert.Equal(t, scores[i], update.Score)
 	})
+	w.shares(t, "zscore", func(i int) {
+		standing, err := board.Get(t.Context(), key(i))
+		assert.NoError(t, err)
+		assert.Equal(t, scores[i], standing.Score)
+	})
 }
 
 func TestSlotMoves(t *testing.T) {

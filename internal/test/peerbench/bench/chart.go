@@ -54,7 +54,7 @@ func (p *Report) throughputPanel(workers int) panel {
 
 // handoffPanel has the fastest variant of each other library.
 func (p *Report) handoffPanel() panel {
-	g, drawn := group{title: "release to next holder"}, map[string]bool{}
+	g, drawn := group{title: "to the next holder"}, map[string]bool{}
 	fastestFirst := func(a, b handoffResult) int { return cmp.Compare(a.p50, b.p50) }
 	for _, h := range slices.SortedFunc(slices.Values(p.handoffs), fastestFirst) {
 		name, class := library(h.name), "peer"
