@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -25,7 +26,29 @@ func (s *store) run(ctx context.Context, sc *script.Script, boards int, keys scr
 	if keys, err = s.withoutAbsent(ctx, boards, keys); err != nil {
 		return nil, err
 	}
+	return s.send(ctx, sc, keys, args)
+}
+
+// send runs a script with exactly these keys.
+func (s *store) send(ctx context.Context, sc *script.Script, keys script.Keys, args []any) ([]string, error) {
+	if returnsWords(sc) {
+		return sc.Words(ctx, s.client, keys, args...)
+	}
 	return sc.Strings(ctx, s.client, script.AnyLength, keys, args...)
+}
+
+func returnsWords(sc *script.Script) bool { return sc == writeScript || sc == incrementScript }
+
+// evalSHA is one attempt of send.
+func (s *store) evalSHA(ctx context.Context, sc *script.Script, command []any) ([]string, error) {
+	if returnsWords(sc) {
+		cmd := redis.NewStringCmd(ctx, command...)
+		err := s.client.Process(ctx, cmd)
+		return strings.Fields(cmd.Val()), err
+	}
+	cmd := redis.NewStringSliceCmd(ctx, command...)
+	err := s.client.Process(ctx, cmd)
+	return cmd.Val(), err
 }
 
 func areKeysRefused(err error) bool {
@@ -35,30 +58,29 @@ func areKeysRefused(err error) bool {
 // try runs a script, but does not wait for a migrating slot.
 func (s *store) try(ctx context.Context, sc *script.Script, keys script.Keys, args []any) ([]string, error) {
 	if topology.IsSingle(s.client.Redis) {
-		return sc.Strings(ctx, s.client, script.AnyLength, keys, args...)
+		return s.send(ctx, sc, keys, args)
 	}
 	type outcome struct {
 		reply     []string
 		migrating error
 	}
-	send := rediscall.Repeat[outcome]
+	repeat := rediscall.Repeat[outcome]
 	if sc == incrementScript {
-		send = rediscall.RepeatUnexecuted[outcome]
+		repeat = rediscall.RepeatUnexecuted[outcome]
 	}
 	all := sc.Args(keys, args...)
-	result, err := send(ctx, s.client, keys[0].(string), func(ctx context.Context) (outcome, error) {
-		cmd := redis.NewStringSliceCmd(ctx, all...)
-		err := s.client.Process(ctx, cmd)
+	result, err := repeat(ctx, s.client, keys[0].(string), func(ctx context.Context) (outcome, error) {
+		reply, err := s.evalSHA(ctx, sc, all)
 		if err != nil && redis.IsTryAgainError(err) {
 			return outcome{migrating: err}, nil
 		}
-		return outcome{reply: cmd.Val()}, err
+		return outcome{reply: reply}, err
 	})
 	switch {
 	case err == nil:
 		return result.reply, result.migrating
 	case redis.HasErrorPrefix(err, "NOSCRIPT"):
-		return sc.Strings(ctx, s.client, script.AnyLength, keys, args...)
+		return s.send(ctx, sc, keys, args)
 	}
 	return nil, err
 }

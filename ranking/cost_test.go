@@ -67,8 +67,8 @@ func hot(t testing.TB, n int) []hotOperation {
 	i := 0
 	next := func() string { i++; return fmt.Sprintf("player:%07d", i*7919%n) }
 	return []hotOperation{
-		{"Set", 32, func(ctx context.Context) error { return failure(b.Set(ctx, next(), float64(i))) }},
-		{"Increment", 31, func(ctx context.Context) error { return failure(b.Increment(ctx, next(), 1)) }},
+		{"Set", 28, func(ctx context.Context) error { return failure(b.Set(ctx, next(), float64(i))) }},
+		{"Increment", 27, func(ctx context.Context) error { return failure(b.Increment(ctx, next(), 1)) }},
 		{"Get", 36, func(ctx context.Context) error { return failure(b.Get(ctx, next())) }},
 		{"Top", 43, func(ctx context.Context) error { return failure(b.Top(ctx, 10)) }},
 		{"Around", 49, func(ctx context.Context) error { return failure(b.Around(ctx, next(), 5, 4)) }},

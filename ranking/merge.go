@@ -176,7 +176,7 @@ func (st *stage) union(
 		keys = append(append(keys, s.readKeys...), s.index)
 		args = append(args, s.indexName(), s.expires)
 	}
-	reply, err := st.send(ctx, client, mergeScript, keys, args)
+	reply, err := st.step(ctx, client, mergeScript, keys, args)
 	return reply, noReply(err)
 }
 

@@ -61,6 +61,6 @@ local function operation_at(k, id, windows)
 end
 
 local function remember(op, reply)
-  call('SET', op.record_key, table.concat(reply, ' '), 'PX', day)
+  call('SET', op.record_key, reply, 'PX', day)
   if op.stamp ~= '' then call('SET', op.stamp_key, op.stamp, 'PX', day) end
 end

@@ -20,7 +20,8 @@ local function new_score(verb, old, given)
   if verb == 'add' then
     is = was + is
     if is - is ~= 0 then return end -- it is infinite
-    if is ~= was then return string.format('%.17g', is) end
+    local is_int32 = is % 1 == 0 and is * is < 4e18 -- which is quicker to format
+    if is ~= was then return string.format(is_int32 and '%d' or '%.17g', is) end
   end
   if is == was or (verb == 'best' and (is > was) ~= (ARGV[1] == 'desc')) then return old end
   return given
@@ -44,5 +45,5 @@ if #ARGV <= 6 and redis.call('EXISTS', KEYS[2], KEYS[3], KEYS[4]) == 0 then
       or call('ZCOUNT', board, desc and '(' .. score or '-inf', desc and '+inf' or '(' .. score)
   end
   if ttl then call('PEXPIRE', board, ttl) end
-  return {0, after + 1, score, call('ZCARD', board), before + 1, old or 0}
+  return string.format('0 %d %s %d %d %s', after + 1, score, call('ZCARD', board), before + 1, old or '0')
 end

@@ -33,8 +33,8 @@ func (s *store) newStage(target *board) *stage {
 	}
 }
 
-// send runs a script as the next step. The keys and arguments follow those of stage.lua.
-func (st *stage) send(
+// step runs a script as the next step. The keys and arguments follow those of stage.lua.
+func (st *stage) step(
 	ctx context.Context, client *rediscall.Client, sc *script.Script, keys script.Keys, args []any,
 ) ([]string, error) {
 	keys = slices.Concat(st.target.writeKeys, script.Keys{st.target.readKeys[versionKey], st.index}, st.temporary, keys)
@@ -49,7 +49,7 @@ func (st *stage) send(
 // fill runs a step that is not the last, and returns its reply.
 func (st *stage) fill(ctx context.Context, sc *script.Script, keys script.Keys, args []any) (string, error) {
 	st.hasKeys = true
-	reply, err := st.send(ctx, st.client, sc, keys, args)
+	reply, err := st.step(ctx, st.client, sc, keys, args)
 	if err != nil {
 		return "", err
 	}
@@ -66,7 +66,7 @@ func (st *stage) load(ctx context.Context, pairs []any) error {
 // commit adds the last pairs and swaps the content in. Cutting it to MaxSize can take several steps.
 func (st *stage) commit(ctx context.Context, pairs []any) error {
 	for ; ; pairs = nil {
-		reply, err := st.send(ctx, st.client, loadScript, nil, append([]any{1}, pairs...))
+		reply, err := st.step(ctx, st.client, loadScript, nil, append([]any{1}, pairs...))
 		if err != nil && !rediscall.IsReply(err) && !rediscall.IsUnsent(err) {
 			return fmt.Errorf("%w: %w", ErrNoReply, err)
 		}

@@ -12,8 +12,8 @@
 -- ARGV[9]  the number of windows; 0 for a board without
 -- ARGV[10]...  the windows; then further pairs of a score and a member, each member once
 --
--- Returns {period, rank or 0, score, members, rank before or 0, score before} of each board that is
--- open, or of a single one {how many scores changed} if there are several pairs.
+-- Returns words in one string: the period, rank or 0, score, members, rank before or 0 and score before
+-- of each board that is open, or how many scores changed if there are several pairs.
 -- Errors: SCORE, MISMATCH, and NOSCORES with the number of a board that needs draft.lua first.
 
 local verb, ttl, size = ARGV[3], ARGV[6] or '0', tonumber(ARGV[7] or '0')
@@ -61,7 +61,7 @@ end
 
 -- Several scores for one board.
 if ARGV[more] then
-  if not windows[1].is_open then return {} end
+  if not windows[1].is_open then return '' end
   local b, changed = writable_at(1), 0
   local refusal, checks_ties = board_mismatch(b)
   if refusal then return refusal end
@@ -80,7 +80,7 @@ if ARGV[more] then
   end
   finish(b, windows[1])
   if index then register(index, windows) end
-  return {changed}
+  return string.format('%d', changed)
 end
 
 -- One score for one or several boards. All are read before the first is written, so that an error
@@ -113,8 +113,9 @@ for _, c in ipairs(changes) do
   reply[n + 1], reply[n + 2], reply[n + 3] = c.window.period, is_kept and rank(b, name, c.score) or 0, c.score or 0
   reply[n + 4], reply[n + 5], reply[n + 6] = call('ZCARD', b.key), c.before, c.old or 0
 end
+local words = table.concat(reply, ' ')
 if written[1] then
   if index then register(index, written) end
-  if op then remember(op, reply) end
+  if op then remember(op, words) end
 end
-return reply
+return words
