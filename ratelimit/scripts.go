@@ -13,7 +13,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/script"
 )
 
-//go:embed lua/*.lua
+//go:embed *.lua
 var luaFiles embed.FS
 
 var (
@@ -40,7 +40,7 @@ type program struct {
 func link(names ...string) *program {
 	var source strings.Builder
 	for _, name := range names {
-		text, err := luaFiles.ReadFile("lua/" + name + ".lua")
+		text, err := luaFiles.ReadFile(name + ".lua")
 		if err != nil {
 			panic(err) // the files are embedded
 		}
