@@ -27,6 +27,7 @@ local function correct(rules, by, first)
   for i, r in ipairs(rules) do
     local before, after = ARGV[first + 2 * i], ARGV[first + 2 * i + 1]
     if after and after == r.state and not r.kind.hasGaps then -- nobody has reserved behind it
+      r.kind.load(r, before)
       stage(r)
       r.value = before
     elseif (r.state or by > 0) and not (after and r.kind.keepsCanceled) then
