@@ -85,7 +85,7 @@ func (o *oracle) finalSessions(ctx context.Context, c *redis.Client) error {
 
 // isLongLived reports whether a key is meant to outlast the run.
 func isLongLived(key string) bool {
-	prefixes := []string{"session:~user:", "session:~revoked:", "ranking:~once:", "lock:~fence:"}
+	prefixes := []string{"session:~user:", "session:~revoked:", "ranking:~once:", "lock:~fence:", "lock:~label:"}
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 

@@ -67,7 +67,10 @@ func (w *worker) request(name string, l *ratelimit.Limiter) {
 		w.failed("limit", err)
 	case err != nil:
 		w.countError("limit: no decision")
-	case result.Allowed, w.planted("limit", 2):
+	case w.planted("limit", 2):
+		e.N = limitEvents + 1 // too many at once, however few calls a busy machine makes
+		fallthrough
+	case result.Allowed:
 		w.did("limit: allowed by " + name)
 		var ok bool
 		w.ask("Admit", []admitted{e}, &ok)
