@@ -57,17 +57,21 @@ func (c *call) withdraw() bool { return c.state.CompareAndSwap(queued, withdrawn
 
 // mustGoAlone reports whether Redis has not executed the call, and go-redis handles the cause better
 // for a single command. The batch must have ended.
-func (c *call) mustGoAlone() bool {
+func (c *call) mustGoAlone(b *batch) bool {
 	err := c.cmds[0].Err()
 	if c.state.Load() == queued {
 		// A full pool or a refused connection need no second wait. Any other error would pass for
 		// a lost reply.
 		return !rediscall.IsUnsent(err)
 	}
+	// go-redis drops its connection to a former primary only if the first command of a pipeline is refused.
+	return isFromFormerPrimary(err) && !isFromFormerPrimary(b.cmds[0].Err())
+}
+
+func isFromFormerPrimary(err error) bool {
 	if err == nil {
 		return false
 	}
-	// go-redis drops its connection to a former primary only if the first command of a pipeline is refused.
 	_, moved := redis.IsMovedError(err)
 	return moved || redis.IsReadOnlyError(err)
 }

@@ -67,7 +67,7 @@ func (l *lane) do(ctx context.Context, send redis.ProcessPipelineHook, alone fun
 		}
 		return err
 	}
-	if c.mustGoAlone() {
+	if c.mustGoAlone(b) {
 		return alone()
 	}
 	return c.deliver(cmds)
