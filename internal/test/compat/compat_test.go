@@ -75,7 +75,14 @@ func plant(t *testing.T, folder, text, replacement string) binary {
 		}
 	}
 	require.NotEmpty(t, replaced, "no file of %s contains %s", folder, text)
+	return build(t, root, "-overlay", writeOverlay(t, replaced))
+}
+
+// writeOverlay returns a file for the -overlay flag of the go command.
+func writeOverlay(t *testing.T, replaced map[string]string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "overlay.json")
 	overlay := redistest.Must[[]byte](t)(json.Marshal(struct{ Replace map[string]string }{replaced}))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
-	return build(t, root, "-overlay", filepath.Join(dir, "overlay.json"))
+	require.NoError(t, os.WriteFile(path, overlay, 0o600))
+	return path
 }

@@ -1,6 +1,7 @@
 // Package compat checks that the programs, stored data and ACLs of the last release keep working.
 // It builds ./program against that release and against the working tree, and lets them take turns
-// on one Redis. The tests need the release's source, and are skipped unless .ci/compat runs them.
+// on one Redis. It also upgrades the data of format 1. The tests need the source of the releases,
+// and are skipped unless .ci/compat runs them.
 package compat_test
 
 import (
@@ -24,14 +25,20 @@ const root = "../../.."
 
 func TestMain(m *testing.M) { redistest.Main(m) }
 
-// A binary is the path of ./program, built against one version of the library.
+// A binary is the path of a program, built against one version of the library.
 type binary string
 
 // build compiles ./program in a copy of the module.
 func build(t *testing.T, module string, flags ...string) binary {
 	t.Helper()
+	return buildPackage(t, module, "./internal/test/compat/program", flags...)
+}
+
+// buildPackage compiles a main package of a module.
+func buildPackage(t *testing.T, module, pkg string, flags ...string) binary {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "program")
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{"./internal/test/compat/program"})...)
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{pkg})...)
 	cmd.Dir = module
 	output, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", output)
@@ -69,7 +76,13 @@ func deploy(t *testing.T, cluster bool) deployment {
 	}
 	admin := redis.NewClient(&redis.Options{Addr: addr})
 	t.Cleanup(func() { _ = admin.Close() })
+	addUsers(t, admin, cluster)
+	return deployment{admin: admin, cluster: cluster}
+}
 
+// addUsers creates the users of testdata/acl.txt on one server. Their passwords are their names.
+func addUsers(t *testing.T, admin *redis.Client, cluster bool) {
+	t.Helper()
 	rules := map[string][]string{}
 	for line := range strings.Lines(string(redistest.Must[[]byte](t)(os.ReadFile("testdata/acl.txt")))) {
 		words := strings.Fields(line)
@@ -82,7 +95,6 @@ func deploy(t *testing.T, cluster bool) deployment {
 		}
 		require.NoError(t, admin.ACLSetUser(t.Context(), user, granted...).Err())
 	}
-	return deployment{admin: admin, cluster: cluster}
 }
 
 // run runs a binary and returns its output.
