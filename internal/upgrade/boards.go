@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/redis/go-redis/v9"
@@ -37,7 +38,10 @@ func (u *upgrader) convertBoard(ctx context.Context, b board, keys []string) (st
 		case isPacked && isDense:
 			return "", ambiguous("it has the companions of both Dense (%q) and EarliestFirst (%q)", b.oldScores(), b.oldPacking())
 		}
-		if err := tx.checkTargets(b.owner, targets...); err != nil {
+		if i := slices.IndexFunc(targets, tx.exists); i >= 0 {
+			return "", writtenByBoth(targets[i])
+		}
+		if err := b.checkName(); err != nil {
 			return "", err
 		}
 		if isPacked {
@@ -45,6 +49,10 @@ func (u *upgrader) convertBoard(ctx context.Context, b board, keys []string) (st
 		}
 		return u.moveBoard(ctx, tx, b, isDense)
 	})
+}
+
+func writtenByBoth(newKey string) error {
+	return ambiguous("both formats have written it: %q exists", newKey)
 }
 
 // isOldWindow tells a window from a board of format 2 with a name such as "{eu}game~d:2026-12-25".

@@ -90,7 +90,7 @@ func (u *upgrader) checkPacked(ctx context.Context, tx *transaction, b board, p 
 	case b.isWindow(): // format 2 writes windows under other keys
 		return nil
 	case trace != "":
-		return ambiguous("both formats have written it: %q exists", trace)
+		return writtenByBoth(trace)
 	case recordExpires >= 0 && tx.expires[b.oldKey()] > recordExpires+time.Second.Milliseconds():
 		return ambiguous("both formats have written it: its TTL was renewed without that of %q", b.oldPacking())
 	}

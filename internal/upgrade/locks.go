@@ -51,7 +51,7 @@ func (u *upgrader) convertHolders(ctx context.Context, o owner) (string, error) 
 		if err != nil || len(first) == 0 || !oldHolder.MatchString(first[0]) {
 			return "", err
 		}
-		if err := tx.checkTargets(o, holders); err != nil {
+		if err := tx.checkTarget(o, holders); err != nil {
 			return "", err
 		}
 		kind := "permits"

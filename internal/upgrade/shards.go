@@ -75,7 +75,7 @@ func (u *upgrader) convertShards(ctx context.Context, b *shardedBoard) (string, 
 	case err != nil:
 		return "", err
 	case b.newShard != "" && !begun:
-		return "", ambiguous("both formats have written it: %q exists", b.newShard)
+		return "", writtenByBoth(b.newShard)
 	case target.keyType != typeNone && target.fields[""] != count:
 		return "", targetExists(newCountKey)
 	}

@@ -78,12 +78,10 @@ func (tx *transaction) text(ctx context.Context, key string) (string, error) {
 	return tx.Get(ctx, key).Result()
 }
 
-// checkTargets returns an ambiguity unless the data of o can move to the targets.
-func (tx *transaction) checkTargets(o owner, targets ...string) error {
-	for _, key := range targets {
-		if tx.exists(key) {
-			return targetExists(key)
-		}
+// checkTarget returns an ambiguity unless the data of o can move to the target.
+func (tx *transaction) checkTarget(o owner, target string) error {
+	if tx.exists(target) {
+		return targetExists(target)
 	}
 	return o.checkName()
 }
@@ -106,7 +104,7 @@ func (tx *transaction) commit(ctx context.Context, writes func(redis.Pipeliner))
 
 // rename moves a key of o, with its TTL.
 func (tx *transaction) rename(ctx context.Context, o owner, from, to string) (string, error) {
-	if err := tx.checkTargets(o, to); err != nil {
+	if err := tx.checkTarget(o, to); err != nil {
 		return "", err
 	}
 	return moveTo(to), tx.commit(ctx, func(p redis.Pipeliner) { p.Rename(ctx, from, to) })

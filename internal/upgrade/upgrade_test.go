@@ -26,14 +26,14 @@ func TestOneServer(t *testing.T) {
 
 func TestKilled(t *testing.T) {
 	t.Parallel()
-	testKilled(t, newDatabase(t, redistest.Real(t)))
+	testKilled(t, newDatabase(t, redistest.Real(t)), slices.Sorted(maps.Keys(conversions))...)
 }
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t)
 	testCases(t, d)
-	testKilled(t, d)
+	testKilled(t, d, "shards", "bucket, odd braces", "rules", "earliest first")
 }
 
 func testCases(t *testing.T, d database) {
@@ -71,8 +71,9 @@ func testCases(t *testing.T, d database) {
 }
 
 // testKilled ends a run after each of its commands. The next run must reach the same data.
-func testKilled(t *testing.T, d database) {
-	for name, c := range conversions {
+func testKilled(t *testing.T, d database, names ...string) {
+	for _, name := range names {
+		c := conversions[name]
 		t.Run("resumes "+name, func(t *testing.T) {
 			want := d.load(t, c.after)
 			for allowed := 1; ; allowed++ {
@@ -195,6 +196,8 @@ func TestLibraryDataIsUntouched(t *testing.T) {
 		must(ratelimit.NewFixedWindow(d.admin, "fixed", limit, opts)),
 		must(ratelimit.NewSlidingWindow(d.admin, "window", limit, opts)),
 		must(ratelimit.NewSlidingCounter(d.admin, "counter", limit, opts)),
+		must(ratelimit.NewTokenBucket(d.admin, "bucket", limit, opts)),
+		must(ratelimit.NewTokenBucket(d.admin, "even", ratelimit.PerHour(1), opts)),
 		must(ratelimit.NewRules(d.admin, "rules", []ratelimit.Rule{
 			{Name: "counter", Limit: limit}, {Name: "bucket", Limit: limit, Algorithm: ratelimit.TokenBucket},
 		}, opts)),
