@@ -1,6 +1,7 @@
 package ranking_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -47,7 +48,10 @@ func TestRecordWithoutStamp(t *testing.T) {
 		cleared := s.Now(t)
 		redistest.Eventually(t, func() bool { return s.Now(t).Sub(cleared) > 3*time.Millisecond }, "time passes")
 		require.NoError(t, failure(b.IncrementOnce(background, "ann", 1, "after")))
-		require.EqualValues(t, 1, c.Del(background, keysOf(t, c, name+"*:stamp")...).Val())
+		stamp := keysOf(t, c, name+"*:stamp")[0]
+		require.NoError(t, c.Del(background, stamp).Err())
+		record := strings.TrimSuffix(stamp, ":stamp")
+		require.NoError(t, c.PExpire(background, record, 24*time.Hour+time.Minute).Err(), "as if written a minute later")
 		for _, operation := range []string{"after", "before", "after", "before"} {
 			require.NoError(t, failure(b.IncrementOnce(background, "ann", 10, operation)))
 		}
