@@ -69,6 +69,32 @@ var costs = []cost{
 	}},
 }
 
+// These operations take more than one round trip, as docs/keys.md says.
+func TestRoundTrips(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, others *lock.Locker) {
+		c := s.Client(t)
+		locks, n := newLocker(t, c, nil), redistest.Count(c)
+		for _, name := range []string{"loads the scripts", "x"} {
+			takes := func(trips int, op string, run func()) {
+				n.Reset()
+				run()
+				if name == "x" {
+					require.Equal(t, trips, n.Trips(), op)
+				}
+			}
+			m, once, lease := locks.Mutex(name), locks.Once("job", time.Hour), mustLock(t, others.Mutex(name))
+			takes(2, "Status of another's mutex", func() { labelOf(t, m) })
+			time.AfterFunc(10*time.Millisecond, func() { _ = lease.Release(ctx) })
+			takes(3+1, "a wait and its release", func() { require.NoError(t, acquireAndRelease(m.Lock)(ctx)) })
+			takes(2+1, "soon after a wait", func() { require.NoError(t, acquireAndRelease(m.Lock)(ctx)) })
+			takes(2, "the first Result", func() { ask(once, name, "first") })
+			takes(2, "a replayed Result", func() { ask(once, name, "second") })
+			takes(1, "Forget", func() { require.NoError(t, once.Forget(ctx, name)) })
+		}
+	})
+}
+
 func TestCosts(t *testing.T) {
 	for _, cost := range costs {
 		t.Run(cost.op, func(t *testing.T) {
