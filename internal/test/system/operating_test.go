@@ -55,6 +55,7 @@ func fill(t *testing.T, c *redis.Client) (env []string) {
 	require.NoError(t, err)
 	go func() { _, _ = locks.Mutex("order:12345").Lock(ctx) }() // until Close
 	redistest.Eventually(t, func() bool { return c.ZCard(ctx, "lock:~queue:{lock:order:12345}").Val() == 1 }, "a caller waits")
+	redistest.Eventually(t, func() bool { return len(c.Keys(ctx, "lock:~label:*").Val()) == 1 }, "the label is stored")
 	_, err = locks.RWMutex("catalog").RLock(ctx)
 	require.NoError(t, err)
 	return []string{"SESSION=" + logIn(t, c), "WINDOW=" + strings.TrimPrefix(windows[0], "ratelimit:api:user42:")}
