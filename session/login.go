@@ -64,6 +64,11 @@ func (s *Store[T]) admit(ctx context.Context, sess *Session[T], previous []recor
 func (s *Store[T]) prepareUser(ctx context.Context, r record, text string, c *changes) (e entry, err error) {
 	user := s.schema.userIn(text)
 	if user != "" {
+		if r.owner.user != "" && !r.owner.stamped { // it has no stamp for the check below
+			if _, err := s.inferSince(ctx, r); err != nil {
+				return e, err
+			}
+		}
 		if e, err = s.db.enter(ctx, user, r); err != nil {
 			return e, err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 )
 
 // Redis may evict a user's index, and EndAll then misses sessions. So EndAll also writes a cutoff to
@@ -81,6 +82,41 @@ func (s *Store[T]) end(ctx context.Context, r record) error {
 	ended, err := s.remove(ctx, r, anyUser)
 	s.observe(ctx, Ended, r.owner.user, ended...)
 	return err
+}
+
+// isRevoked makes the check of a renewal that is due, for reads that never renew. They would otherwise
+// accept a session that EndAll has missed for its whole idle timeout. As in a renewal, a failure is
+// only reported.
+func (s *Store[T]) isRevoked(ctx context.Context, r record, began time.Time) bool {
+	if r.owner.user == "" || !s.isDue(r) {
+		return false
+	}
+	err := within(ctx, s.opts.Timeout-time.Since(began), func(ctx context.Context) error {
+		_, err := s.checkRevocation(ctx, r)
+		return err
+	})
+	if errors.Is(err, ErrNotFound) {
+		return true
+	}
+	s.report(ctx, "check revocation", r.owner.user, r.id, err)
+	return false
+}
+
+// checkRevocation returns a stamp for a user's session, or ErrNotFound if it was revoked. It only reads.
+func (s *Store[T]) checkRevocation(ctx context.Context, r record) (since int64, err error) {
+	cutoffs, err := s.db.cutoffs(ctx, r.owner.user, r.id)
+	if err != nil || r.owner.since > cutoffs.own {
+		return r.owner.since, err
+	}
+	if r.owner.stamped {
+		return 0, ErrNotFound
+	}
+	// The session may have got its user after the cutoff. Then it is in the index, which EndAll had emptied.
+	ids, err := s.db.entries(ctx, r.owner.user)
+	if err == nil && !slices.Contains(ids, r.id) {
+		err = ErrNotFound
+	}
+	return cutoffs.own + 1, err
 }
 
 // endRevoked ends a session that EndAll has missed, and returns ErrNotFound. After a failure, the

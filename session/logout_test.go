@@ -86,6 +86,49 @@ func TestEndAllAfterAnEviction(t *testing.T) {
 	})
 }
 
+func TestEndAllReachesReadsThatDoNotRenew(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		s.OnlyOurs(t)
+		c := s.Client(t)
+		store, m, n := newStore[user](t, c, &indexed), newManager(t, c, &indexed, nil), redistest.Count(c)
+		missed, kept, unstamped := start(t, store, tanaka), start(t, store, tanaka), start(t, newStore[user](t, c, nil), tanaka)
+		evictIndex(t, c)
+		require.NoError(t, store.EndAll(ctx, "42", kept.ID))
+		next := start(t, store, tanaka)
+		for sess, want := range map[*session.Session[user]]error{
+			missed: session.ErrNotFound, unstamped: session.ErrNotFound, kept: nil, next: nil,
+		} {
+			makeDue(t, c, sess.ID)
+			n.Reset()
+			require.ErrorIs(t, second(store.Peek(ctx, sess.Token())), want)
+			if sess != unstamped {
+				require.ErrorIs(t, sess.Reload(ctx), want)
+				require.Equal(t, 2+2, n.Trips())
+			}
+			require.Equal(t, want == nil, statusOf(m.Passive(m.RequireUser(okay)), m.Cookie(sess)) == http.StatusOK)
+			require.Subset(t, []string{"pttl", "hgetall", "hmget", "zrange"}, n.Commands())
+		}
+		require.NoError(t, c.Set(ctx, "session:~revoked:{session:~user:42}", "theirs", time.Minute).Err())
+		require.NoError(t, kept.Reload(ctx), "a failed check logs nobody out")
+	})
+}
+
+func TestAnotherUserDoesNotReviveAnUnstampedSession(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	store := newStore[user](t, c, &indexed)
+	for name, write := range writes {
+		sess := start(t, store, tanaka)
+		require.NoError(t, c.HDel(ctx, "session:"+sess.ID, "_o").Err()) // as the previous release writes it
+		require.NoError(t, sess.Reload(ctx))
+		evictIndex(t, c)
+		require.NoError(t, store.EndAll(ctx, "42"))
+		require.ErrorIs(t, write(sess, func(u *user) { u.UserID = 43 }), session.ErrNotFound, name)
+		requireGone(t, c, sess.ID)
+	}
+}
+
 func TestEndOthersReachesARememberedSession(t *testing.T) {
 	t.Parallel()
 	s := redistest.Mini(t)

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 )
 
@@ -127,17 +126,11 @@ func (s *Store[T]) reenter(ctx context.Context, r record, maxWait time.Duration)
 	return set, nil
 }
 
-// inferSince returns a stamp for a session that has none, or ends the session if it was revoked. A
-// session from before the cutoff may have got its user afterwards. Then it is in the index, which
-// EndAll had emptied.
+// inferSince returns a stamp for a session that has none, or ends the session if it was revoked.
 func (s *Store[T]) inferSince(ctx context.Context, r record) (int64, error) {
-	cutoffs, err := s.db.cutoffs(ctx, r.owner.user, r.id)
-	if err != nil || r.owner.since > cutoffs.own {
-		return r.owner.since, err
-	}
-	ids, err := s.db.entries(ctx, r.owner.user)
-	if err == nil && !slices.Contains(ids, r.id) {
+	since, err := s.checkRevocation(ctx, r)
+	if errors.Is(err, ErrNotFound) {
 		err = s.endRevoked(ctx, r)
 	}
-	return cutoffs.own + 1, err
+	return since, err
 }

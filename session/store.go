@@ -115,9 +115,18 @@ func (s *Store[T]) Load(ctx context.Context, token string) (*Session[T], error) 
 }
 
 // Peek is like Load, but does not extend the idle timeout and never writes. Use it for
-// requests that are no sign of the user's activity, such as polling.
+// requests that are no sign of the user's activity, such as polling. Where Load would
+// renew a user's session, Peek takes a second round trip to see if EndAll has missed it.
 func (s *Store[T]) Peek(ctx context.Context, token string) (*Session[T], error) {
-	return s.peek(ctx, "peek", token, time.Now())
+	began := time.Now()
+	sess, err := s.peek(ctx, "peek", token, began)
+	if err != nil {
+		return nil, err
+	}
+	if s.isRevoked(ctx, sess.own.record, began) {
+		return nil, sess.wrap("peek", ErrNotFound)
+	}
+	return sess, nil
 }
 
 func (s *Store[T]) peek(ctx context.Context, operation, token string, began time.Time) (*Session[T], error) {
@@ -182,14 +191,19 @@ func (s *Store[T]) reread(ctx context.Context, sess *Session[T]) (*Session[T], e
 }
 
 func (s *Store[T]) reload(ctx context.Context, sess *Session[T]) error {
+	began := time.Now()
 	fresh, err := s.reread(ctx, sess)
 	if _, secret, ok := splitToken(sess.Token()); ok && err == nil {
 		err = s.checkSecret(ctx, fresh.own.record, secret)
 	}
-	if err == nil {
-		*sess = *fresh
+	if err != nil {
+		return err
 	}
-	return err
+	if s.isRevoked(ctx, fresh.own.record, began) {
+		return ErrNotFound
+	}
+	*sess = *fresh
+	return nil
 }
 
 // session returns the session in r, which was read after sent. The error matches ErrNotFound if the
