@@ -37,12 +37,12 @@ func TestAllocations(t *testing.T) {
 		op     func(ctx context.Context) error
 		allocs float64
 	}{
-		"read":            {func(ctx context.Context) error { _, err := store.Load(ctx, sess.Token()); return err }, 52},
-		"indexed read":    {func(ctx context.Context) error { return second(byUser.Load(ctx, member.Token())) }, 56},
-		"change and save": {func(ctx context.Context) error { return changeAndSave(ctx, store, sess.Token()) }, 79},
-		"update":          {func(ctx context.Context) error { return sess.Update(ctx, increment) }, 83},
-		"request":         {func(ctx context.Context) error { serveQuietly(ctx, handler, cookie); return nil }, 63},
-		"start and end":   {func(ctx context.Context) error { return startAndEnd(ctx, store) }, 88},
+		"read":            {func(ctx context.Context) error { _, err := store.Load(ctx, sess.Token()); return err }, 49},
+		"indexed read":    {func(ctx context.Context) error { return second(byUser.Load(ctx, member.Token())) }, 53},
+		"change and save": {func(ctx context.Context) error { return changeAndSave(ctx, store, sess.Token()) }, 76},
+		"update":          {func(ctx context.Context) error { return sess.Update(ctx, increment) }, 80},
+		"request":         {func(ctx context.Context) error { serveQuietly(ctx, handler, cookie); return nil }, 60},
+		"start and end":   {func(ctx context.Context) error { return startAndEnd(ctx, store) }, 86},
 	} {
 		allocs := redistest.Allocs(t, func() error { return redistest.Fresh(tt.op) })
 		t.Logf("%s: %v allocations", name, allocs)

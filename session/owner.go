@@ -143,6 +143,9 @@ func (s *schema) indexesAnotherField(r record, m mark) bool {
 func (s *schema) inferOwner(r record, stale mark) owner {
 	indexed := r.hash[fieldUser]
 	if s.user == nil {
+		if indexed == "" {
+			return owner{}
+		}
 		if tag := findField(r.hash, func(_, text string) bool { return text == indexed }); tag != "" {
 			return owner{user: indexed, tag: tag}
 		}

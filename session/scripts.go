@@ -176,7 +176,8 @@ func (d *db) readAll(ctx context.Context, ids []string) ([]record, error) {
 // readCommands returns the commands that read a session. PTTL is first: if the session is renewed
 // between the two, it seems older than it is, which is harmless.
 func readCommands(ctx context.Context, key any) (*redis.IntCmd, *redis.MapStringStringCmd) {
-	return redis.NewIntCmd(ctx, "pttl", key), redis.NewMapStringStringCmd(ctx, "hgetall", key)
+	args := []any{"pttl", key, "hgetall", key} // one allocation for both
+	return redis.NewIntCmd(ctx, args[:2:2]...), redis.NewMapStringStringCmd(ctx, args[2:]...)
 }
 
 func (d *db) newRecord(id string, left *redis.IntCmd, hash *redis.MapStringStringCmd) record {
