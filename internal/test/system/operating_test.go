@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,18 +29,25 @@ type account struct {
 	Role string `redis:"role"`
 }
 
-// fill writes the keys that the commands of the page need. It returns variables for them.
+// blockCustomer uses up the limits of user42. The second rule of plan is the monthly quota.
+func blockCustomer(t *testing.T, c *redis.Client) (fixed, sliding, plan *ratelimit.Limiter) {
+	t.Helper()
+	must := redistest.Must[*ratelimit.Limiter](t)
+	fixed = must(ratelimit.NewFixedWindow(c, "api", perDecade(1), &ratelimit.Options{Timeout: patient}))
+	sliding = must(ratelimit.NewSlidingWindow(c, "login", perDecade(1), &ratelimit.Options{Timeout: patient}))
+	rules := []ratelimit.Rule{{Name: "minute", Limit: perDecade(1)}, {Name: "month", Limit: perDecade(100)}}
+	plan = must(ratelimit.NewRules(c, "plan", rules, &ratelimit.Options{Timeout: patient, BlockFor: time.Hour}))
+	for _, l := range []*ratelimit.Limiter{fixed, sliding, plan} {
+		for _, allowed := range []bool{true, false} {
+			require.Equal(t, allowed, redistest.Must[ratelimit.Result](t)(l.Allow(ctx, "user42")).Allowed)
+		}
+	}
+	return fixed, sliding, plan
+}
+
+// fill writes the other keys that the commands of the page need. It returns variables for them.
 func fill(t *testing.T, c *redis.Client) (env []string) {
 	t.Helper()
-	fixed, err := ratelimit.NewFixedWindow(c, "api", ratelimit.Daily(100, nil), &ratelimit.Options{Timeout: patient})
-	require.NoError(t, err)
-	sliding, err := ratelimit.NewSlidingWindow(c, "login", ratelimit.PerHour(100), &ratelimit.Options{Timeout: patient})
-	require.NoError(t, err)
-	for _, l := range []*ratelimit.Limiter{fixed, sliding} {
-		r, err := l.Allow(ctx, "user42")
-		require.NoError(t, err)
-		require.True(t, r.Allowed)
-	}
 	windows := c.Keys(ctx, "ratelimit:api:user42:*").Val()
 	require.Len(t, windows, 1)
 
@@ -84,35 +92,47 @@ func TestOperatingCommands(t *testing.T) {
 	}
 	require.NoError(t, err)
 	c := s.Client(t)
+	fixed, sliding, plan := blockCustomer(t, c)
 	env := fill(t, c)
 	require.Error(t, c.Do(ctx, "auth", "nobody", "x").Err()) // for ACL LOG
 	dir := t.TempDir()
 	wrapper := fmt.Sprintf("#!/bin/sh\nexec %s -e -s %s \"$@\"\n", cli, s.Options().Addr)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "redis-cli"), []byte(wrapper), 0o700))
 	env = append(env, "PATH="+dir+":"+os.Getenv("PATH"))
+	run := func(line string, vars ...string) string {
+		command := exec.Command("sh", "-c", line)
+		command.Env = slices.Concat(env, vars)
+		out, err := command.CombinedOutput()
+		require.NoError(t, err, "%s\n%s", line, out)
+		return strings.TrimSpace(string(out))
+	}
 	lines := 0
 	for _, block := range shell.FindAllStringSubmatch(readPage(t, "operating.md"), -1) {
 		for line := range strings.Lines(block[1]) {
 			line = strings.TrimSpace(line)
 			require.True(t, strings.HasPrefix(line, "redis-cli "), line)
 			lines++
-			command := exec.Command("sh", "-c", line)
-			command.Env = env
-			out, err := command.CombinedOutput()
-			require.NoError(t, err, "%s\n%s", line, out)
-			reply := strings.TrimSpace(string(out))
-			require.NotEmpty(t, reply, line)
-			if strings.Contains(line, "HSET") { // returns the number of new fields
-				require.Equal(t, "0", reply, line)
-			} else {
-				require.NotContains(t, []string{"0", "-2", "-1", "none"}, reply, line)
-			}
-			if strings.HasPrefix(line, "redis-cli DEL session:") {
+			reply := run(line)
+			require.NotContains(t, []string{"", "0", "-2", "-1", "none"}, reply, line)
+			switch {
+			case strings.Contains(line, "HSET"):
+				require.Equal(t, "changed", reply)
+				require.Equal(t, "ended", run(line, "SESSION=gone"))
+				require.Zero(t, c.Exists(ctx, "session:gone").Val())
+			case strings.Contains(line, "~label:"):
+				require.Contains(t, reply, strconv.Itoa(os.Getpid()))
+			case strings.HasPrefix(line, "redis-cli DEL session:"):
 				env = append(env, "SESSION="+logIn(t, c))
 			}
 		}
 	}
 	require.Greater(t, lines, 25)
+
+	must := redistest.Must[ratelimit.Result](t)
+	for _, l := range []*ratelimit.Limiter{fixed, sliding, plan} {
+		require.True(t, must(l.Allow(ctx, "user42")).Allowed, "the customer is unblocked")
+	}
+	require.Equal(t, 98, must(plan.Peek(ctx, "user42")).Rules[1].Remaining, "the monthly usage is kept")
 }
 
 // TestMemory compares the sizes in docs/operating.md with a measurement. They may differ by a
@@ -126,8 +146,6 @@ func TestMemory(t *testing.T) {
 	}
 	sessions, err := session.New[account](c, &session.Options{Timeout: patient})
 	require.NoError(t, err)
-	board, err := ranking.New(c, "game", nil)
-	require.NoError(t, err)
 	locks, err := lock.New(c, &lock.Options{TTL: time.Hour, NoRenew: true})
 	require.NoError(t, err)
 	defer locks.Close()
@@ -140,10 +158,6 @@ func TestMemory(t *testing.T) {
 	for row, write := range map[string]func(i int) error{
 		"a session with three short fields": func(i int) error {
 			_, err := sessions.Start(ctx, account{ID: int64(i), Name: "alice", Role: "admin"})
-			return err
-		},
-		"an operation that `IncrementOnce` remembers": func(i int) error {
-			_, err := board.IncrementOnce(ctx, "player:alice", 1, fmt.Sprint("match:", i))
 			return err
 		},
 		"a lock": func(i int) error {
