@@ -2,6 +2,7 @@
 
 test: ## all tests; those that need redis-server are skipped without it
 	go test ./...
+	@command -v redis-server >/dev/null || echo "WARNING: redis-server is not on PATH, so the tests on real Redis, Cluster and Sentinel were skipped." >&2
 
 race:
 	go test -count=1 -race -shuffle=on ./...
@@ -12,11 +13,11 @@ long: ## tests with random input, ten times longer
 bench: ## this library compared with others and with plain go-redis, in less than three minutes
 	cd internal/test/peerbench && go run . -short
 
-bench-full: ## the same with more operations, in about twenty minutes; draws docs/performance.svg
+bench-full: ## the same with more operations, in less than ten minutes; draws docs/performance.svg
 	cd internal/test/peerbench && go run . -chart $(CURDIR)/docs/performance.svg
 
 bench-packages: ## the benchmarks of the packages
-	go test -run='^$$' -bench=. -benchmem ./session ./ratelimit ./ranking ./lock ./internal/script
+	go test -run='^$$' -bench=. -benchmem ./session ./ratelimit ./ranking ./lock ./internal/script ./internal/batch
 
 fuzz: ## each fuzz target for 30 seconds
 	.ci/fuzz 30s
