@@ -110,7 +110,7 @@ var clusterMigration = fault{
 			},
 		},
 		"ratelimit": {
-			text: "Everything works: a count is one key.",
+			text: "Everything works, with more round trips.",
 			check: func(c *check) {
 				limiters := c.limiters(perDecade(5), 0)
 				c.work(c.take(limiters))
@@ -123,7 +123,7 @@ var clusterMigration = fault{
 			},
 		},
 		"ranking": {
-			text: "On a board with default options, everything works except `IncrementOnce`. It can return the TRYAGAIN error until the slot has moved.",
+			text: "On a board with default options, everything works except `IncrementOnce`, `Merge` and `Replace`. They can return the TRYAGAIN error until the slot has moved.",
 			check: func(c *check) {
 				boards := c.boards()
 				plain := map[string]*ranking.Leaderboard{"plain": boards["plain"]}

@@ -177,7 +177,7 @@ var eviction = fault{
 	cells: map[string]cell{
 		"session": {
 			loss: "evicted sessions",
-			text: "`Load` and `Save` return `ErrNotFound`, as for an expired session. The user has to log in again. If only the index of a user is evicted, `List`, `UpdateAll` and `MaxPerUser` miss the user's sessions until their next renewal. A session that `EndAll` or `EndOthers` misses ends at its next renewal, which checks a revocation record; `Peek`, `Passive` and `Reload` do not renew. If Redis evicts that record too, the session stays valid.",
+			text: "`Load` and `Save` return `ErrNotFound`, as for an expired session. The user has to log in again. If only the index of a user is evicted, `List`, `UpdateAll` and `MaxPerUser` miss the user's sessions until their next renewal. A session that `EndAll` or `EndOthers` misses ends at its next renewal, which checks a revocation record; `Peek`, `Passive` and `Reload` do not renew. If Redis evicts that record too, the session stays valid. Only `noeviction` removes that risk.",
 			check: func(c *check) {
 				s := c.store()
 				sess := c.login(s)
