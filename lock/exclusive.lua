@@ -6,6 +6,6 @@
 --
 -- Returns 1 if it has extended the lease. Otherwise the script continues.
 
-if ARGV[3] ~= '0' and redis.call('GET', KEYS[1]) == ARGV[2] then
+if #KEYS == 1 and ARGV[3] ~= '0' and redis.call('GET', KEYS[1]) == ARGV[2] then
   return redis.call('PEXPIRE', KEYS[1], math.max(tonumber(ARGV[3]), redis.call('PTTL', KEYS[1])))
 end

@@ -93,7 +93,7 @@ end
 -- reply. If waiters remain, it returns for how many milliseconds the first of them still counts as alive.
 local function serve(replied)
   while true do
-    local token = redis.pcall('ZRANGE', queue, 0, 0)[1]
+    local token = redis.pcall('ZRANGE', queue, '0', '0')[1]
     if not token then break end
     local kind, permits, ms, alive, number =
       string.match(redis.call('HGET', waiters, token) or '', '^(%a+) (%d+) (%d+) (%d+) (%d+)$')

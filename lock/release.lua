@@ -1,4 +1,4 @@
--- release.lua releases the lock, or takes waiters out of the queue. Before it, uncontended.lua runs.
+-- release.lua releases the lock, or takes waiters out of the queue. Before it, handover.lua runs.
 --
 -- ARGV[2]...  the tokens of holders or waiters
 --
