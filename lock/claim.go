@@ -76,8 +76,9 @@ func (c *claim) withTTL(ttl time.Duration) claim {
 // firstLease returns for how long Redis reserves the lock for a waiter whose turn has come.
 func (c *claim) firstLease() time.Duration { return min(max(c.ttl, minFirstLease), maxFirstLease) }
 
-// maxOutage returns for how long a waiter outlasts failures of Redis.
-func (c *claim) maxOutage() time.Duration { return max(c.ttl, maxFirstLease) }
+// maxOutage returns for how long a waiter outlasts failures of Redis. Like the time limit of every
+// other call, it does not depend on WithTTL.
+func (c *claim) maxOutage() time.Duration { return max(c.locker.opts.TTL, maxFirstLease) }
 
 // maxName is the greatest length of a name, and of an ID of a Once, in bytes.
 const maxName = 64 << 10

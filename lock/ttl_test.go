@@ -167,3 +167,17 @@ func TestLossIsNoticedWithoutRenewal(t *testing.T) {
 		})
 	}
 }
+
+func TestWaiterReportsOutageAfterTTLOfLocker(t *testing.T) {
+	t.Parallel()
+	for _, ttl := range []time.Duration{time.Second, time.Hour} {
+		breaking(t, func(t *testing.T, c *breakable, locks, others *lock.Locker) {
+			mustLock(t, others.Mutex("x"))
+			time.AfterFunc(100*time.Millisecond, func() { c.fault.Store(&down) })
+			began := time.Now()
+			_, err := locks.Mutex("x").WithTTL(ttl).Lock(short(t, time.Minute))
+			isOutage(t, err, "connection refused", "Lock")
+			require.InDelta(t, 10, time.Since(began).Seconds(), 2)
+		})
+	}
+}
