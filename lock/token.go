@@ -17,18 +17,19 @@ var errWrongToken = fmt.Errorf("%w: no holder has this token", ErrLost)
 // has acquired it. That process loses the lease. Release returns ErrLost if the token does
 // not hold the mutex. After any other error it is safe to call Release again.
 func (m *Mutex) Release(ctx context.Context, token string) error {
-	c, secret, began := &m.claim, rediscall.Secret(token), time.Now()
+	c, began := &m.claim, time.Now()
 	if err := c.ready(); err != nil {
 		return c.failed("release", err)
 	}
 	if token == "" {
 		return c.failed("release", fmt.Errorf("%w: the token is empty", ErrLost))
 	}
-	held, err := c.release(ctx, revokeNoRetry, secret)
+	tokens := c.locker.tokensOf(adoption{c.key(), rediscall.Secret(token)})
+	held, err := c.revoke(ctx, revokeNoRetry, tokens)
 	if rediscall.IsUnknown(err) && time.Since(began) < c.locker.callTime/2 {
 		// If the second attempt finds nothing, either the first one worked or the token is wrong.
 		// Then the outcome remains unknown.
-		held, _ = c.release(ctx, revokeScript, secret)
+		held, _ = c.revoke(ctx, revokeScript, tokens)
 	}
 	if !held {
 		return c.failed("release", cmp.Or(err, errWrongToken))

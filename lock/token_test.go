@@ -49,28 +49,43 @@ func TestReleaseByTokenOnBrokenConnection(t *testing.T) {
 	})
 }
 
-// Redis has executed an adoption that timed out, and the request that undoes it is slow.
+// timedOutAdoption lets Redis execute an adoption that times out. The request that undoes it is slow.
+func timedOutAdoption(t *testing.T, s *redistest.Server, locks *lock.Locker) (*lock.Mutex, string) {
+	t.Helper()
+	type slow struct{}
+	m := newLocker(t, &between{s.Client(t), func(ctx context.Context, _ redis.Cmder, send func() error) error {
+		if ctx.Value(slow{}) != nil {
+			time.Sleep(100 * time.Millisecond)
+			defer time.Sleep(time.Second)
+		}
+		return send()
+	}}, nil).Mutex("x")
+	token := mustLock(t, locks.Mutex("x")).Token()
+	_, err := m.Adopt(ctx, "loads the script")
+	require.ErrorIs(t, err, lock.ErrLost)
+	_, err = m.Adopt(context.WithValue(short(t, 200*time.Millisecond), slow{}, true), token)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.NotEqual(t, token, owner(t, s.Client(t), "x"))
+	return m, token
+}
+
+func TestReleaseByTokenAfterFailedAdopt(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		m, token := timedOutAdoption(t, s, locks)
+		require.NoError(t, m.Release(ctx, token))
+		redistest.Sleep(5 * time.Second)
+		require.False(t, s.Mini.Exists("lock:x"))
+	})
+}
+
 func TestAdoptAgainAtOnce(t *testing.T) {
 	t.Parallel()
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
-		type slow struct{}
-		m := newLocker(t, &between{s.Client(t), func(ctx context.Context, _ redis.Cmder, send func() error) error {
-			if ctx.Value(slow{}) != nil {
-				time.Sleep(100 * time.Millisecond)
-				defer time.Sleep(time.Second)
-			}
-			return send()
-		}}, nil).Mutex("x")
-		token := mustLock(t, locks.Mutex("x")).Token()
-		_, err := m.Adopt(ctx, "loads the script")
-		require.ErrorIs(t, err, lock.ErrLost)
-		_, err = m.Adopt(context.WithValue(short(t, 200*time.Millisecond), slow{}, true), token)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.NotEqual(t, token, owner(t, s.Client(t), "x"))
-
+		m, token := timedOutAdoption(t, s, locks)
 		lease := must(t)(m.Adopt(ctx, token))
 		redistest.Sleep(5 * time.Second)
-		_, err = m.Adopt(ctx, token)
+		_, err := m.Adopt(ctx, token)
 		require.ErrorIs(t, err, lock.ErrLost, "a token is adopted once")
 		require.NoError(t, lease.Release(ctx))
 	})
