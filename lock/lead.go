@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -38,20 +39,22 @@ func (l *Locker) Lead(ctx context.Context, name string, fn func(context.Context,
 	defer cancel()
 	defer context.AfterFunc(l.closing, cancel)()
 	for {
-		lost := false
 		lease, err := m.campaign(candidacy)
-		if err == nil {
-			lost, err = lease.serveTerm(ctx, fn)
+		if err != nil {
+			return cmp.Or(l.whyResign(ctx), err)
 		}
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case l.closing.Err() != nil:
-			return ErrClosed
-		case !lost:
+		if lost, err := l.serveTerm(ctx, lease, fn); !lost {
 			return err
 		}
 	}
+}
+
+// whyResign returns the error of Lead if ctx is done or the Locker is closed.
+func (l *Locker) whyResign(ctx context.Context) error {
+	if ctx.Err() == nil && l.closing.Err() != nil {
+		return ErrClosed
+	}
+	return ctx.Err()
 }
 
 // campaign acquires the mutex. It retries with backoff until ctx is done, unless the error is permanent.
@@ -71,7 +74,8 @@ func (m *Mutex) campaign(ctx context.Context) (*Lease, error) {
 }
 
 // serveTerm calls fn and releases the lease, even if fn panics. It reports whether the lease was lost.
-func (l *Lease) serveTerm(ctx context.Context, fn func(context.Context, *Lease) error) (lost bool, err error) {
-	defer func() { lost = errors.Is(l.Release(ctx), ErrLost) }()
-	return false, fn(l.Context(ctx), l)
+func (l *Locker) serveTerm(ctx context.Context, lease *Lease, fn func(context.Context, *Lease) error) (lost bool, err error) {
+	defer func() { lost = errors.Is(lease.Release(ctx), ErrLost) }()
+	err = fn(lease.Context(ctx), lease)
+	return false, cmp.Or(l.whyResign(ctx), err) // before the release, during which ctx may end
 }

@@ -90,3 +90,15 @@ func TestLeadReturns(t *testing.T) {
 		require.Equal(t, context.DeadlineExceeded, locks.Lead(short(t, time.Second), "x", boom))
 	})
 }
+
+func TestLeadKeepsResultIfContextEndsDuringRelease(t *testing.T) {
+	t.Parallel()
+	for _, fault := range outages {
+		breaking(t, func(t *testing.T, c *breakable, locks, _ *lock.Locker) {
+			require.Equal(t, errMine, locks.Lead(short(t, time.Millisecond), "x", func(context.Context, *lock.Lease) error {
+				c.fault.Store(fault)
+				return errMine
+			}))
+		})
+	}
+}
