@@ -115,6 +115,6 @@ func upgradeFlags(opts *upgrade.Options, stderr io.Writer) *flag.FlagSet {
 	prefixes(&opts.Locks, "locks", "the `PREFIX` of locks, such as lock:")
 	prefixes(&opts.PersistentSessions, "persistent-sessions", "the `PREFIX` of sessions with persistent cookies, such as session:")
 	pattern(&opts.LowestFirst, "lowest-first", "a `REGEXP` for the names of ascending boards, without their prefix")
-	pattern(&opts.Unmixed, "unmixed", "a `REGEXP` for the names of EarliestFirst boards to convert despite signs of format 2")
+	pattern(&opts.Unmixed, "unmixed", "a `REGEXP` for the names of boards and token buckets to convert despite signs of format 2")
 	return flags
 }

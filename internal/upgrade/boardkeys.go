@@ -12,6 +12,7 @@ var (
 	oldTieState = regexp.MustCompile(`~[re]$`)
 	oldOnce     = regexp.MustCompile(`~o([01])$`)
 	oldShard    = regexp.MustCompile(`~s\{(\d+)\}(?:~o([01]))?$`)
+	newWindow   = regexp.MustCompile(`^~(hourly|daily|weekly|monthly):`)
 	newShard    = regexp.MustCompile(`^~shard:\d+:\{\d+\}:`)
 )
 
@@ -96,7 +97,7 @@ func (u *upgrader) boardTasks(keys []string) (tasks []task) {
 // format2Trace returns one of the sorted keys that shows that format 2 has written the board of o,
 // or "".
 func format2Trace(keys []string, o owner) string {
-	for _, kind := range []string{"scores", "numbers"} {
+	for _, kind := range []string{"scores", "numbers", "epoch"} {
 		if _, found := slices.BinarySearch(keys, o.companion(kind)); found {
 			return o.companion(kind)
 		}

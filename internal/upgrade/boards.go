@@ -35,6 +35,8 @@ func (u *upgrader) convertBoard(ctx context.Context, b board, keys []string) (st
 			return "", nil
 		case !isPacked && !isDense && !isOldWindow(tx, b, keys):
 			return "", b.checkName()
+		case !isPacked && !isDense && u.expiresLikeABoard(tx, b):
+			return "", ambiguous("it may be of format 2, because it does not expire on a whole second; if it is a window of %q, use -unmixed", b.name)
 		case isPacked && isDense:
 			return "", ambiguous("it has the companions of both Dense (%q) and EarliestFirst (%q)", b.oldScores(), b.oldPacking())
 		}
@@ -62,6 +64,29 @@ func isOldWindow(tx *transaction, b board, keys []string) bool {
 		return b.isWindow()
 	}
 	return tx.expires[b.oldKey()] >= 0 && format2Trace(keys, owner{b.prefix, b.name + b.oldSuffix}) == ""
+}
+
+// expiresLikeABoard reports whether a key that could be a window or a board seems to have the TTL of
+// a board, which counts from the last write. A window expires at the end of its period plus Keep.
+func (u *upgrader) expiresLikeABoard(tx *transaction, b board) bool {
+	return b.tagged() && isOdd(tx.expires[b.oldKey()]) && !u.oddExpiries && !matches(u.Unmixed, b.name)
+}
+
+// isOdd reports whether a key expires, but not on a whole second.
+func isOdd(expires int64) bool { return expires%1000 > 0 }
+
+// sampleWindowExpiry notes whether even a certain window, of either format, has an odd expiry. Then
+// that is no sign of a board: copying keys to another server shifts their expiry.
+func (u *upgrader) sampleWindowExpiry(ctx context.Context, keys []string) error {
+	for _, key := range keys {
+		o, _ := split(u.Boards, key)
+		if b, ok := parseBoard(u.Boards, key); (ok && b.isWindow() && !b.tagged()) || newWindow.MatchString(o.name) {
+			window, err := u.read(ctx, key)
+			u.oddExpiries = isOdd(window.expires)
+			return err
+		}
+	}
+	return nil
 }
 
 // hasOldScores reports whether b has the companion of Dense, whose members are named by their scores.

@@ -36,9 +36,18 @@ var conversions = map[string]struct{ before, after data }{
 		zadd ranking:~hourlyscores:ranking:{t}g:2026-12-25T01:00 1 1 @
 		zadd ranking:~windows:ranking:{t}g 4102444800123 hourly:2026-12-25T01:00 @`,
 	},
-	"windows, tagged prefix": {
-		"zadd {app}:r:g~d:2026-12-25 1 a @\n zadd {app}:r:g~m:2026-12 2 a @",
-		`zadd {app}:r:~daily:{app}:r:g:2026-12-25 1 a @
+	"window, tagged name": {
+		"zadd ranking:{t}g~m:2026-12 1 a\n expireat ranking:{t}g~m:2026-12 4102444800",
+		`zadd ranking:~monthly:ranking:{t}g:2026-12 1 a
+		expireat ranking:~monthly:ranking:{t}g:2026-12 4102444800
+		zadd ranking:~windows:ranking:{t}g 4102444800000 monthly:2026-12
+		expireat ranking:~windows:ranking:{t}g 4102444800`,
+	},
+	"windows, tagged prefix, all expiries shifted": {
+		"zadd {app}:r:g~d:2026-12-25 1 a @\n zadd {app}:r:g~m:2026-12 2 a @\n zadd {ranking:g}~m:2026-12 3 a @",
+		`zadd ranking:~monthly:{ranking:g}:2026-12 3 a @
+		zadd ranking:~windows:{ranking:g} 4102444800123 monthly:2026-12 @
+		zadd {app}:r:~daily:{app}:r:g:2026-12-25 1 a @
 		zadd {app}:r:~monthly:{app}:r:g:2026-12 2 a @
 		zadd {app}:r:~windows:{app}:r:g 4102444800123 daily:2026-12-25 4102444800123 monthly:2026-12 @`,
 	},
@@ -59,6 +68,10 @@ var conversions = map[string]struct{ before, after data }{
 	"bucket":             {"set ratelimit:api:u~b 1800000000000000+3 @", "set ratelimit:api:u 1800000000000000+3 @"},
 	"bucket, odd braces": {"set l[a]*:}u{~b 1800000000000000", "set l[a]*:}u{ 1800000000000000"},
 	"counter":            {"set {app}:l:u~c 1800000000000+7+2 @", "set {app}:l:u 1800000000000000+7+2 @"},
+	"buckets after a counter": {
+		"set ratelimit:a~c 1800000000000+7+2 @\n set ratelimit:b~b 1800000000000000 @\n set ratelimit:c~b 1800000000000000 @",
+		"set ratelimit:a 1800000000000000+7+2 @\n set ratelimit:b 1800000000000000 @\n set ratelimit:c 1800000000000000 @",
+	},
 	"rules": {
 		"hset ratelimit:u~m even 1800000000000000 odd 1800000000000000+3 day 1800000000000+7+0 @",
 		"hset ratelimit:u even b1800000000000000+0 odd b1800000000000000+3 day 1800000000000000+7+0 @",
@@ -92,6 +105,12 @@ var ambiguities = map[string]struct {
 	"plain score, ascending": {
 		"zadd ranking:laps 5420 z 50 new\n set {ranking:laps}~e " + record, "ranking:laps", `"new" seems to have a plain score`,
 	},
+	"large plain score, ascending": {
+		"zadd ranking:laps 5420 z 200 new\n set {ranking:laps}~e " + record, "ranking:laps", `"new" seems to have a plain score`,
+	},
+	"only plain scores":     {"zadd ranking:laps 50 a 60 b\n set {ranking:laps}~e " + record, "ranking:laps", "plain score"},
+	"cleared by format 2":   {packedGame + "\n set ranking:~epoch:{ranking:game} 1", "ranking:game", "~epoch"},
+	"board or window":       {"zadd ranking:{t}g~d:2026-12-25 1 a @", "ranking:{t}g~d:2026-12-25", "may be of format 2"},
 	"tie of format 2":       {packedGame + "\n hset ranking:~numbers:{ranking:game} a 1", "ranking:game", "~numbers"},
 	"operation of format 2": {packedGame + "\n set ranking:~once:{ranking:game}:hash 1", "ranking:game", "~once"},
 	"TTL of format 2":       {packedGame + " @\n pexpireat ranking:game 4102444900000", "ranking:game", "TTL was renewed"},
@@ -120,6 +139,13 @@ var ambiguities = map[string]struct {
 	"bucket and sliding window": {"set ratelimit:u~b 1800000000000000 @\n zadd ratelimit:u 1 1 @", "ratelimit:u~b", "exists"},
 	"bucket and counter": {
 		"set ratelimit:u~b 1800000000000000 @\n set ratelimit:u~c 1800000000000+1+0 @", "ratelimit:u~b", "same target",
+	},
+	"buckets of a new limiter": {
+		"set ratelimit:x:a~b 1800000000000000 @\n set ratelimit:x:b~b 1800000000000000 @\n set ratelimit:x:c 1800000000000000 @",
+		"ratelimit:x:a~b", `like "ratelimit:x:c"`,
+	},
+	"bucket among new limits": {
+		"set ratelimit:x:a~b 1800000000000000 @\n hset ratelimit:y:a~m day b1800000000000000+0 @", "ratelimit:x:a~b", "may be of format 2",
 	},
 	"rules of both formats": {"hset ratelimit:u~m a 1800000000000000 b b1800000000000000+0 @", "ratelimit:u~m", "some of its fields"},
 }

@@ -89,14 +89,19 @@ func (k limitKey) converted(old value) (value, bool, error) {
 	return v, len(v.fields) > 0, nil
 }
 
+// oldLimitKey parses a key, if format 1 can have written it under one of the prefixes.
+func (u *upgrader) oldLimitKey(key string) (limitKey, bool) {
+	o, ok := split(u.Limits, key)
+	if !ok {
+		return limitKey{}, false
+	}
+	k, ok := parseLimitKey(key)
+	return k, ok && len(k.target) > len(o.prefix) && !reservedSuffix.MatchString(k.target[len(o.prefix):])
+}
+
 func (u *upgrader) limitTasks(keys []string) (tasks []task) {
 	for _, key := range keys {
-		o, ok := split(u.Limits, key)
-		if !ok {
-			continue
-		}
-		k, ok := parseLimitKey(key)
-		if ok && len(k.target) > len(o.prefix) && !reservedSuffix.MatchString(k.target[len(o.prefix):]) {
+		if k, ok := u.oldLimitKey(key); ok {
 			tasks = append(tasks, task{key, func(ctx context.Context) (string, error) { return u.convertLimit(ctx, k, keys) }})
 		}
 	}
@@ -113,6 +118,9 @@ func (u *upgrader) convertLimit(ctx context.Context, k limitKey, keys []string) 
 		return "", err
 	}
 	if err := u.checkRivals(ctx, k, keys); err != nil {
+		return "", err
+	}
+	if err := u.checkCensus(ctx, k.key); err != nil {
 		return "", err
 	}
 	return moveTo(k.target), u.transfer(ctx, k.key, old, k.target, converted)

@@ -84,12 +84,12 @@ func (s *survey) checkTimes(now time.Time) error {
 	return nil
 }
 
-// checkSmall returns an ambiguity if a value that could be a plain score unpacks to a time long
-// before all other members.
+// checkSmall returns an ambiguity if a value that could be a plain score unpacks to a time
+// before all other members, or if all values could be plain scores.
 func (s *survey) checkSmall() error {
 	small, other := s.earliestSmall, s.earliestOther
 	lead := (other.tick - small.tick) * s.resolution
-	if small.member != "" && small.tick < other.tick/2 && lead > clockSlack.Milliseconds() {
+	if small.member != "" && (other.member == "" || lead > clockSlack.Milliseconds()) {
 		return ambiguous("%q seems to have a plain score; if format 2 has never written the board, use -unmixed", small.member)
 	}
 	return nil

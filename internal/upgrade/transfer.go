@@ -64,13 +64,24 @@ func (u *upgrader) runValueScript(ctx context.Context, verb valueVerb, v value, 
 	return found, err
 }
 
+// The values of a marker.
+const (
+	markerAccepted = "accepted" // see census
+	markerBegun    = "begun"    // see transfer
+)
+
+// markerOf returns the key that records how far the conversion of a limit has come. It has the same slot.
+func markerOf(key string) string {
+	before, after := rediskey.Tag(key)
+	return before + key + after + "~upgrading"
+}
+
 // transfer replaces the key from, which holds old, by the key to, which may be in another slot.
 //
 // A marker beside from records that the target was free. Without it, a later run could not tell
 // this run's copy from an equal count that format 2 has written.
 func (u *upgrader) transfer(ctx context.Context, from string, old value, to string, converted value) error {
-	before, after := rediskey.Tag(from)
-	marker := before + from + after + "~upgrading"
+	marker := markerOf(from)
 	target, err := u.read(ctx, to)
 	if err != nil {
 		return err
@@ -80,14 +91,17 @@ func (u *upgrader) transfer(ctx context.Context, from string, old value, to stri
 		if err != nil {
 			return err
 		}
-		if begun.keyType == typeNone || !target.sameContent(converted) {
+		if begun.fields[""] != markerBegun || !target.sameContent(converted) {
 			return targetExists(to)
 		}
 	}
 	if !u.Apply {
 		return nil
 	}
-	if err := u.client.Do(ctx, setArgs(marker, "", old.expires)...).Err(); err != nil {
+	if err := u.recordCensus(ctx); err != nil {
+		return err
+	}
+	if err := u.client.Do(ctx, setArgs(marker, markerBegun, old.expires)...).Err(); err != nil {
 		return err
 	}
 	if target, err = u.runValueScript(ctx, verbCreate, converted, to); err != nil {

@@ -32,8 +32,8 @@ type Options struct {
 	// LowestFirst matches the names of ascending boards. Nil matches none.
 	LowestFirst *regexp.Regexp
 
-	// Unmixed matches the names of EarliestFirst boards that format 2 has certainly not written.
-	// They are converted even if their times are implausible. Nil matches none.
+	// Unmixed matches the names of boards and buckets that format 2 has certainly not written.
+	// They are converted even if their times or their neighbors suggest otherwise. Nil matches none.
 	Unmixed *regexp.Regexp
 
 	// Apply converts the data. Without it, Run only reports what it would do.
@@ -107,6 +107,9 @@ type upgrader struct {
 	Options
 	client     redis.UniversalClient
 	progressMu sync.Mutex
+
+	census      census
+	oddExpiries bool // see sampleWindowExpiry
 }
 
 // Run converts the data, or plans that. It stops at the first error of Redis, and can then be run
@@ -120,6 +123,12 @@ func Run(ctx context.Context, client redis.UniversalClient, opts Options) (Summa
 	keys, unused, err := u.scan(ctx)
 	if err != nil {
 		return Summary{}, fmt.Errorf("scan: %w", err)
+	}
+	if err := u.takeCensus(ctx, keys); err != nil {
+		return Summary{}, fmt.Errorf("read the limits: %w", err)
+	}
+	if err := u.sampleWindowExpiry(ctx, keys); err != nil {
+		return Summary{}, fmt.Errorf("read a window: %w", err)
 	}
 	// Limits come first, because they expire soonest.
 	tasks := slices.Concat(u.limitTasks(keys), u.lockTasks(keys), u.sessionTasks(keys), u.boardTasks(keys))
@@ -156,6 +165,25 @@ func (u *upgrader) runBatch(ctx context.Context, batch []task, summary *Summary)
 		}
 	}
 	return failure
+}
+
+// forEach calls fn concurrently, until it fails. The format of the progress takes two counts.
+func (u *upgrader) forEach(keys []string, progress string, fn func(key string) error) error {
+	done := 0
+	for batch := range slices.Chunk(keys, u.workers) {
+		errs := make([]error, len(batch))
+		var wg sync.WaitGroup
+		for i, key := range batch {
+			wg.Go(func() { errs[i] = fn(key) })
+		}
+		wg.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+		done += len(batch)
+		u.progress(progress, done, len(keys))
+	}
+	return nil
 }
 
 func (u *upgrader) report(o Outcome) {

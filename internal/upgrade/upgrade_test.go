@@ -235,6 +235,25 @@ func TestUnmixed(t *testing.T) {
 	opts.Unmixed = regexp.MustCompile("laps")
 	d.run(t, opts)
 	require.Equal(t, want, d.dump(t))
+
+	opts.Unmixed = regexp.MustCompile(`^x:|^\{t\}g$`)
+	for _, name := range []string{"buckets of a new limiter", "board or window"} {
+		d.load(t, ambiguities[name].content)
+		require.False(t, d.run(t, opts)[0].Ambiguous, name)
+		require.NotContains(t, d.dump(t), ambiguities[name].key)
+	}
+}
+
+// The buckets that the first run has converted are no reason to doubt the one that it left alone.
+func TestResolvedBucket(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, redistest.Mini(t))
+	want := d.load(t, "set ratelimit:a 1800000000000000 @\n set ratelimit:b 1800000000000000 @")
+	d.load(t, "set ratelimit:a~b 1800000000000000 @\n set ratelimit:b~b 1800000000000000 @\n set ratelimit:b 1800000000000000 @")
+	require.Contains(t, d.run(t, testOptions())[1].Detail, "exists")
+	d.write(t, "del ratelimit:b")
+	d.run(t, testOptions())
+	require.Equal(t, want, d.dump(t))
 }
 
 func TestPrefixWithoutItsColon(t *testing.T) {
