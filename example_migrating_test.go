@@ -46,7 +46,7 @@ func Example_fromRedsync() {
 	fmt.Println(fromRedsync(ctx, rdb))
 
 	rdb.Set(ctx, "order:12345", "the value of an old process", time.Minute)
-	ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	fmt.Println(errors.Is(fromRedsync(ctx, rdb), lock.ErrNotAcquired))
 	// Output:

@@ -164,7 +164,13 @@ func TestFullPool(t *testing.T) {
 	redisClient := redistest.Mini(t).Client(t, func(o *redis.Options) { o.PoolSize, o.PoolTimeout = 1, time.Millisecond })
 	held := redisClient.Conn() // the only connection
 	require.NoError(t, held.Ping(ctx).Err())
-	time.AfterFunc(5*time.Millisecond, func() { _ = held.Close() })
+	redisClient.AddHook(redistest.Around(func(_ []redis.Cmder, next func() error) error {
+		err := next()
+		if errors.Is(err, redis.ErrPoolTimeout) {
+			_ = held.Close()
+		}
+		return err
+	}))
 	_, err := count.NoRetry().Int(ctx, client(t, redisClient), script.Keys{"k"})
 	require.NoError(t, err)
 }
