@@ -27,6 +27,9 @@ const (
 	// has got a higher limit.
 	longestPause = 30 * time.Second
 
+	// cancelGrace is how long a canceled waiter stays for a reply, in case its process is about to exit.
+	cancelGrace = 50 * time.Millisecond
+
 	// maxWidth is how many queued waiters of a key ask Redis at once when they fall behind the rate.
 	maxWidth = 64
 )
@@ -103,7 +106,8 @@ func (w *waiter) reserve(ctx context.Context) (Result, error) {
 			if !req.nearOnly {
 				w.limiter.observe(ctx, w.key, began, r, nil)
 			}
-			w.sleep(ctx, w.pause(req, r, turn))
+			behindWindows := !req.nearOnly && w.hasWindows(r.Source) && r.RetryAfter > req.limits[0].Per
+			w.sleep(ctx, w.pause(req, r, turn), behindWindows)
 		}
 		if turn = w.awaitTurn(ctx); !turn.mayReserve || ctx.Err() != nil {
 			return w.giveUp(ctx, r)
@@ -132,7 +136,11 @@ func (w *waiter) requestFor(turn turn) request {
 
 // ask decides a request, and tells the line how far ahead it has reserved.
 func (w *waiter) ask(ctx context.Context, req request) (Result, error) {
-	r, err := w.limiter.decide(ctx, req)
+	decide := w.limiter.decide
+	if ctx.Done() != nil && req.maxWait > shortReach && w.hasWindows(FromRedis) {
+		decide = w.limiter.decideOrUndo
+	}
+	r, err := decide(ctx, req)
 	switch {
 	case r.cause != nil && w.limiter.opts.OnFailure == FailClosed:
 		return Result{}, r.cause // it was denied only because Redis is unavailable
@@ -142,6 +150,50 @@ func (w *waiter) ask(ctx context.Context, req request) (Result, error) {
 		w.reached(r.wait, w.near(r.Source))
 	}
 	return r, err
+}
+
+// decideOrUndo is like decide, but if ctx is canceled meanwhile, it still reads the reply and gives the
+// events back. Otherwise abandoned requests could fill all near windows.
+func (l *Limiter) decideOrUndo(ctx context.Context, req request) (Result, error) {
+	var r Result
+	var err error
+	offer := make(chan struct{}) // unbuffered, so that the result is either taken or undone
+	gone, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		detached := context.WithoutCancel(ctx)
+		if deadline, ok := ctx.Deadline(); ok {
+			var stop context.CancelFunc
+			detached, stop = context.WithDeadline(detached, deadline)
+			defer stop()
+		}
+		r, err = l.decide(detached, req)
+		select {
+		case offer <- struct{}{}:
+		case <-gone:
+			if r.event != nil {
+				r.event.cancel(ctx)
+			}
+		}
+	}()
+	select {
+	case <-offer:
+		return r, err
+	case <-ctx.Done():
+	}
+	if !errors.Is(ctx.Err(), context.Canceled) { // the deadline ends the request too
+		<-offer
+		return r, err
+	}
+	close(gone)
+	select {
+	case <-done:
+		if !errors.Is(err, ErrNoReply) && !errors.Is(r.cause, ErrNoReply) {
+			return Result{}, ctx.Err()
+		}
+	case <-time.After(cancelGrace):
+	}
+	return Result{}, fmt.Errorf("%w: %w", ErrNoReply, ctx.Err())
 }
 
 // hasWindows reports whether the source counts in the fixed windows of a single limit.
@@ -170,11 +222,20 @@ func (w *waiter) pause(req request, r Result, turn turn) time.Duration {
 	return r.RetryAfter - w.lead
 }
 
-// sleep waits for d, unless ctx ends or the events can be reserved sooner.
-func (w *waiter) sleep(ctx context.Context, d time.Duration) {
-	due := time.Now().Add(d)
-	for time.Until(due) > longestPause {
-		if !w.nap(ctx, longestPause) {
+// sleep waits for d, unless ctx ends or the events can be reserved sooner. Behind reserved windows
+// it looks once a second, for as long as their waiters can still cancel.
+func (w *waiter) sleep(ctx context.Context, d time.Duration, behindWindows bool) {
+	began := time.Now()
+	due := began.Add(d)
+	for {
+		step := longestPause
+		if behindWindows && time.Since(began) < horizon {
+			step = shortReach
+		}
+		if time.Until(due) <= step {
+			break
+		}
+		if !w.nap(ctx, step) {
 			return
 		}
 		r, err := w.limiter.ask(ctx, w.key, w.cost, peeking)
