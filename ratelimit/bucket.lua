@@ -10,17 +10,6 @@
 -- Returns nothing.
 local bucket = {keepsCanceled = true} -- one timestamp cannot describe a gap between reservations
 
-local function parseRate(tag)
-  local digits, zeros, events, burst, extra = string.match(tag, '^0([1-7][0-7]*)([0-8])9([1-7][0-7]*)9([0-7]*)9([0-7]*)9$')
-  if not digits then return nil end
-  local period = tonumber(digits, 8) * 10 ^ tonumber(zeros)
-  events = tonumber(events, 8)
-  local size = burst == '' and events or tonumber(burst, 8)
-  local perMicro = extra == '' and 1 or 1 + tonumber(extra, 8)
-  local cost = math.ceil(period / (events / perMicro)) + 0.0
-  return {tag = tag, period = period, events = events, size = size, perMicro = perMicro, cost = cost, empty = size * cost}
-end
-
 function bucket.load(r, state)
   r.rate, r.debt, r.taken, r.repaired = r.limit, 0, nil, false
   if not state then return 'nobody' end

@@ -12,6 +12,7 @@
 --
 -- Returns the time and the debt; if the tokens are denied, -1 less the debt. Or it falls through.
 if not ARGV[6] then
+  local KEYS, ARGV, tonumber = KEYS, ARGV, tonumber
   local state, tag, full, rest = redis.pcall('GET', KEYS[1]), ARGV[4], nil, ''
   if type(state) == 'string' then
     full, rest = string.match(state, '^(%d+) ' .. tag .. '(%d*)$')
@@ -26,12 +27,13 @@ if not ARGV[6] then
     if owed <= (ARGV[5] and tonumber(ARGV[5]) or empty) then
       rest = owed % perMicro
       local at = now + (owed - rest) / perMicro
-      local stretch = at - at % 1e7
-      state = string.format(rest > 0 and '%.0f %s%.0f' or '%.0f %s', at, tag, rest)
-      if full >= stretch then
+      local low = at % 1e7
+      local high = (at - low) / 1e7 -- %d is much faster than %.0f, but may have only 32 bits
+      state = string.format(rest > 0 and '%d%07d %s%d' or '%d%07d %s', high, low, tag, rest)
+      if full >= at - low then
         redis.call('SET', KEYS[1], state, 'KEEPTTL')
       else
-        redis.call('SET', KEYS[1], state, 'PXAT', string.format('%.0f', stretch / 1000 + 10000))
+        redis.call('SET', KEYS[1], state, 'PXAT', string.format('%d0000', high + 1))
       end
       return {now, owed}
     elseif owed > empty and debt <= empty then

@@ -15,7 +15,7 @@ type counter struct {
 	slides      bool
 }
 
-// wait returns how long n more events have to wait. n is at most the limit. counter.lua decides by
+// wait returns how long n more events have to wait. n is at most the limit. formulas.lua decides by
 // the same formula, so change it there too.
 func (c counter) wait(n int, now int64) int64 {
 	length, room := c.stop-c.start, c.limit-c.used-n

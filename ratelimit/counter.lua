@@ -66,16 +66,9 @@ function sliding.load(r, state)
   return owner
 end
 
--- counter.go has the same formula.
 function sliding.wait(r, n, least)
   local used, last = weights(r)
-  local length, room, wait = r.length, r.limit - used - n, 0
-  local stop = r.start + length - now
-  if room < 0 then
-    wait = math.max(math.floor(stop + length - length * (r.limit - n + 1) / used) + 1, stop)
-  elseif room < last and math.floor(last * math.min(stop, length) / length) > room then
-    wait = math.floor(stop - length * (room + 1) / last) + 1
-  end
+  local wait = slidingWait(r.limit, r.length, r.start + r.length - now, used, last, n)
   return math.max(wait, least, r.start - now) -- the counts before a reserved window are not known
 end
 

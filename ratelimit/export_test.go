@@ -1,6 +1,9 @@
 package ratelimit
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // More returns how long it takes until more than r.Remaining events are allowed.
 func (r Result) More() time.Duration { return r.more }
@@ -28,4 +31,9 @@ func Lines(l *Limiter) int {
 	l.queue.mu.Lock()
 	defer l.queue.mu.Unlock()
 	return len(l.queue.lines)
+}
+
+// RulesScripts returns the source of the script of NewRules, and the same without its fast path.
+func RulesScripts() (whole, general string) {
+	return rulesScript.source, strings.Replace(rulesScript.source, link("rulesfast").source, "", 1)
 }

@@ -100,7 +100,7 @@ func rateOf(limit Limit) rate {
 	longest := perEvent*size + float64(horizon.Microseconds())
 	if most := (maxEvents - size) / longest; float64(r.perMicro) > most { // too large to be exact: the nearest slower rate
 		r.perMicro = max(int64(most), 1)
-		r.cost = int64(math.Ceil(float64(per) / (float64(events) / float64(r.perMicro)))) // exactly as in bucket.lua
+		r.cost = int64(math.Ceil(float64(per) / (float64(events) / float64(r.perMicro)))) // exactly as in formulas.lua
 	}
 	r.empty = r.cost * int64(limit.size())
 	return r
