@@ -40,12 +40,16 @@ local function copy_scores(board, to, bound)
   if #rows == 2 * batch then return '(' .. rows[#rows] end
 end
 
--- Returns the number for a member that comes to a score, or '' if it needs none. A number is the mark
+-- Returns the stored name that ranks last among those with a score, or nil.
+local function last_at(board, score)
+  return call(desc and 'ZRANGEBYSCORE' or 'ZREVRANGEBYSCORE', board, score, score, 'LIMIT', 0, 1)[1]
+end
+
+-- Returns the number that puts a member behind last, or '' if it needs none. A number is the mark
 -- and nine digits from 0 to o. With desc, Redis lists equal scores from the last name to the first,
 -- so each new number is smaller.
-local function next_number(board, score, member)
+local function next_number(last, member)
   local initial, step = desc and 'o' or '0', desc and -1 or 1
-  local last = call(desc and 'ZRANGEBYSCORE' or 'ZREVRANGEBYSCORE', board, score, score, 'LIMIT', 0, 1)[1]
   if not last and string.sub(member, 1, 1) ~= own_mark then return '' end
   if not last or string.sub(last, 1, 1) ~= own_mark or #last < 11 then return own_mark .. string.rep(initial, 9) end
   for i = 10, 2, -1 do
@@ -59,7 +63,7 @@ end
 
 -- Stores a member behind all that have its new score. Returns its new name.
 local function put_behind(b, member, name, old, score)
-  local number = next_number(b.key, score, member)
+  local number = next_number(last_at(b.key, score), member)
   local new = number .. member
   call('ZADD', b.key, score, new)
   if new == name then return name end
@@ -74,12 +78,44 @@ local function leave_score(b, score)
   if b.distinct and call('ZCOUNT', b.key, score, score) == 0 then call('ZREMRANGEBYSCORE', b.distinct, score, score) end
 end
 
+-- Must follow when a member has come to a score.
+local function move_score(b, old, score)
+  if b.distinct and call('ZCOUNT', b.distinct, score, score) == 0 then call('ZADD', b.distinct, score, score) end
+  if old then leave_score(b, old) end
+end
+
 -- Stores a score. The name and the old score are those from lookup. Returns the new name.
 local function put(b, member, name, old, score)
   if own_mark then name = put_behind(b, member, name, old, score) else call('ZADD', b.key, score, name) end
-  if b.distinct and call('ZCOUNT', b.distinct, score, score) == 0 then call('ZADD', b.distinct, score, score) end
-  if old then leave_score(b, old) end
+  move_score(b, old, score)
   return name
+end
+
+-- Like put for each change in turn, but with a few commands for all. No member may occur twice.
+local function put_all(b, changes)
+  local rows, left, numbered, unnumbered, last = {}, {}, {}, {}, {}
+  for i, c in ipairs(changes) do
+    local name = c.name
+    if own_mark then
+      local value = c.score + 0.0 -- a score has several notations
+      local number = next_number(last[value] or last_at(b.key, c.score), c.member)
+      name = number .. c.member
+      last[value] = name
+      if c.old and name ~= c.name then left[#left + 1] = c.name end
+      if number ~= '' then
+        local n = #numbered
+        numbered[n + 1], numbered[n + 2], b.has_numbers = c.member, number, true
+      elseif name ~= c.name then
+        unnumbered[#unnumbered + 1] = c.member
+      end
+    end
+    rows[2 * i - 1], rows[2 * i] = c.score, name
+  end
+  if rows[1] then call('ZADD', b.key, unpack(rows)) end
+  if left[1] then call('ZREM', b.key, unpack(left)) end
+  if numbered[1] then call('HSET', b.numbers, unpack(numbered)) end
+  if unnumbered[1] then call('HDEL', b.numbers, unpack(unnumbered)) end
+  for _, c in ipairs(changes) do move_score(b, c.old, c.score) end
 end
 
 -- Removes the worst members beyond size, but no more than limit. Returns their number.

@@ -9,11 +9,16 @@
 local is_last, first = ARGV[12] == '1', 13
 if step == 1 and not is_last and not may_stage() then return redis.error_reply('NOPERSIST denied') end
 if staged.distinct or own_mark then
+  local final, changes = {}, {} -- where the last entry of each member is
+  for p = first, #ARGV, 2 do final[ARGV[p + 1]] = p end
   for p = first, #ARGV, 2 do
     local score, member = ARGV[p], ARGV[p + 1]
-    local name, old = lookup(staged, member)
-    put(staged, member, name, old, score)
+    if final[member] == p then
+      local name, old = lookup(staged, member)
+      changes[#changes + 1] = {member = member, name = name, old = old, score = score}
+    end
   end
+  put_all(staged, changes)
 elseif ARGV[first] then
   call('ZADD', staged.key, unpack(ARGV, first))
 end

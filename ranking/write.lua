@@ -75,7 +75,7 @@ if ARGV[more] then
       if refusal then return refusal end
       if change.score ~= change.old then changes[#changes + 1] = change end
     end
-    for _, c in ipairs(changes) do put(b, c.member, c.name, c.old, c.score) end
+    put_all(b, changes)
     changed = #changes
   end
   finish(b, windows[1])
