@@ -187,9 +187,9 @@ func (st *stage) gather(ctx context.Context, aggregate string, sources []source)
 	for _, s := range sources {
 		keys, versions = append(keys, s.readKeys...), append(versions, s.version)
 	}
-	count := min(maxBatch, max(10, maxLookups/len(sources)))
-	for i := range sources {
-		for cursor, isFirst := "0", true; isFirst || cursor != "0"; isFirst = false {
+	for i, s := range sources {
+		for cursor, step := "0", 0; step == 0 || cursor != "0"; step++ {
+			count := scanCount(len(sources), s.members, step)
 			var err error
 			cursor, err = st.fill(ctx, gatherScript, keys, append([]any{aggregate, i + 1, cursor, count}, versions...))
 			if err != nil {
@@ -198,6 +198,20 @@ func (st *stage) gather(ctx context.Context, aggregate string, sources []source)
 		}
 	}
 	return nil
+}
+
+// scanCount returns how many members of a source to scan in a step, which counts from 0.
+//
+// The first members that ZSCAN returns share the low bits of their hash. In the stage's table, which
+// is still small, they collide: after 1/k of a source, each lookup walks k members. So the first
+// hundredth is scanned in small steps.
+func scanCount(sources, members, step int) int {
+	const small = maxBatch / 10
+	count := min(maxBatch, max(10, maxLookups/sources))
+	if step < members/100/small {
+		return min(count, small)
+	}
+	return count
 }
 
 var errEarliestFirst = errors.New("boards with EarliestFirst cannot be merged")
