@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -174,6 +175,27 @@ func TestAllWhileOthersWrite(t *testing.T) {
 					require.Equal(t, 1, n, member)
 				}
 			})
+		}
+	}
+}
+
+// Members enter and leave the same ties within one call.
+func TestIncrementManyAmongTies(t *testing.T) {
+	t.Parallel()
+	c, random := redistest.Real(t).Client(t), rand.New(rand.NewPCG(5, 6))
+	for _, opts := range rules() {
+		b, m, totals := newBoard(t, c, &opts), newModel(&opts), map[string]float64{}
+		for range 25 {
+			deltas := map[string]float64{}
+			for _, member := range []string{"a", "b", "c", "d", "e", "f", "g"} {
+				if delta := float64(random.IntN(5)-2) / 2; delta != 0 {
+					deltas[member] = delta
+					totals[member] += delta
+					m.store(member, totals[member])
+				}
+			}
+			require.NoError(t, b.IncrementMany(background, deltas))
+			require.Equal(t, m.entries(), collect(t, b))
 		}
 	}
 }
