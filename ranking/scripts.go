@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +19,7 @@ import (
 var sources embed.FS
 
 var (
-	writeScript     = join("plain", "prelude", "change", "window", "once", "write")
+	writeScript     = join("increment", "plain", "prelude", "change", "window", "once", "write")
 	incrementScript = writeScript.NoRetry() // for Increment; IncrementOnce can be repeated
 	getScript       = join("prelude", "read", "get")
 	rowsScript      = join("prelude", "read", "rows")
@@ -109,14 +110,19 @@ func (s *store) write(ctx context.Context, boards []*board, c change) ([]string,
 	return reply, nil
 }
 
-// writeArgs appends the arguments of write.lua. It omits what it can, which selects plain.lua.
+// writeArgs appends the arguments of write.lua. It omits what it can, which selects increment.lua or
+// plain.lua.
 func (s *store) writeArgs(args []any, boards []*board, c change) []any {
-	args = append(args, s.order, s.ties, string(c.verb), formatScore(c.score), c.member)
 	if boards[0].period == 0 {
 		boards = nil // no windows
 	}
 	isPlain := (s.options.Ties == ByName || s.options.Ties == Competition) && s.options.MaxSize == 0
-	if isPlain && len(boards) == 0 && len(c.more) == 0 && c.operation.id == "" {
+	isShort := isPlain && len(boards) == 0 && len(c.more) == 0 && c.operation.id == ""
+	if isShort && c.verb == add && s.options.Ties == ByName && s.options.Order == HighestFirst && s.options.TTL == 0 {
+		return append(args, formatScore(c.score), c.member)
+	}
+	args = append(args, s.order, s.ties, string(c.verb), formatScore(c.score), c.member)
+	if isShort {
 		if s.options.TTL > 0 {
 			args = append(args, s.ttl)
 		}
@@ -157,7 +163,10 @@ func firstError(errs ...error) error {
 
 // formatScore returns a score in a form that each server reads exactly.
 func formatScore(score float64) string {
-	return strconv.FormatFloat(score+0, 'f', -1, 64) // + 0 turns -0 into 0
+	if math.Abs(score) < 1<<53 && score == math.Trunc(score) {
+		return strconv.FormatInt(int64(score), 10) // which is quicker, and turns -0 into 0
+	}
+	return strconv.FormatFloat(score, 'f', -1, 64)
 }
 
 // formatBound is like formatScore, and writes infinities as Redis does.
