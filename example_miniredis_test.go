@@ -36,7 +36,7 @@ func TestYourHandler(t *testing.T) {
 		Name string `redis:"name"`
 	}
 	_, rdb := newRedis(t)
-	store, err := session.New[User](rdb, nil)
+	store, err := session.New[User](rdb, &session.Options{UserField: "name"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestYourHandler(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handler := sessions.Require(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := sessions.RequireUser(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if sess, err := sessions.Get(r.Context()); err == nil {
 			fmt.Fprint(w, "hello, ", sess.Data.Name)
 		}

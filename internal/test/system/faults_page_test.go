@@ -108,6 +108,8 @@ failures.
 - **Rate limits have a failure policy.** 'Options.OnFailure' returns an error (the default), allows
   the event ('FailOpen'), denies it ('FailClosed') or counts it in memory ('FailLocal'). With
   'FailLocal', n processes allow about n times the limit.
+- **A reservation can outlive its waiter.** After a crash or a lost reply, the events that 'Wait' has
+  reserved stay counted: for a fixed window, up to about ten windows that begin within a minute.
 - **A lost lock is noticed.** The context of its lease ends with 'ErrLost': at the next renewal, and
   after the TTL at the latest. The next holder has a larger fencing token, so a resource that
   rejects smaller ones is safe.

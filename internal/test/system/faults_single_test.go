@@ -177,7 +177,7 @@ var eviction = fault{
 	cells: map[string]cell{
 		"session": {
 			loss: "evicted sessions",
-			text: "`Load` and `Save` return `ErrNotFound`, as for an expired session. The user has to log in again. If only the index of a user is evicted, `List`, `UpdateAll` and `MaxPerUser` miss the user's sessions until their next renewal. A session that `EndAll` or `EndOthers` misses ends at its next renewal, which checks a revocation record; `Peek`, `Passive` and `Reload` do not renew. If Redis evicts that record too, the session stays valid. Only `noeviction` removes that risk.",
+			text: "`Load` and `Save` return `ErrNotFound`, as for an expired session. The user has to log in again. If only the index of a user is evicted, `List`, `UpdateAll` and `MaxPerUser` miss the user's sessions until their next renewal. A session that `EndAll` or `EndOthers` misses ends at its next renewal, which checks a revocation record. `Peek`, `Passive` and `Reload` check it while a renewal is due. If Redis evicts that record too, the session stays valid. Only `noeviction` removes that risk.",
 			check: func(c *check) {
 				s := c.store()
 				sess := c.login(s)
@@ -226,7 +226,7 @@ var eviction = fault{
 		},
 		"lock": {
 			loss: "evicted locks",
-			text: "Another process can acquire the lock before its holder notices the loss.",
+			text: "Another process can acquire the lock before its holder notices the loss. The work of an evicted `Once` runs again; if only its result is evicted, `Result` returns no bytes.",
 			check: func(c *check) {
 				held, long := c.hold(c.locker(nil), c.name()), c.holdLong()
 				c.strike()
