@@ -15,7 +15,7 @@ const (
 	maxRestarts = 10
 )
 
-var errReplaced = errors.New("the board was replaced while it was being read")
+var errReplaced = errors.New("the board was replaced while it was being read, or has expired")
 
 // A view notices if a board is replaced or cleared between the round trips of one call.
 type view struct {
@@ -50,6 +50,7 @@ type page struct {
 	entries  []Entry
 	position int // of the first row, from 0
 	last     cursor
+	hasMore  bool // rows followed when the page was read
 }
 
 // A cursor is a row as it is stored.
@@ -72,7 +73,7 @@ func (s *store) firstPage(ctx context.Context, b *board, v *view, limit int, sel
 // nextPage returns the rows behind a page. Others may have written meanwhile, but behind its last row
 // comes no member that was read and has kept its score.
 func (s *store) nextPage(ctx context.Context, b *board, v *view, limit int, previous page) (page, error) {
-	p, err := s.rows(ctx, b, v, limit, "after", previous.last.name, previous.last.score)
+	p, err := s.rows(ctx, b, v, limit, "after", previous.last.name, previous.last.score, previous.hasMore)
 	if err == nil && p.isUncounted() {
 		last := previous.entries[len(previous.entries)-1]
 		if last.Score != p.entries[0].Score {

@@ -250,7 +250,7 @@ func (b *Leaderboard) rankOf(ctx context.Context, score float64) (int, error) {
 // All iterates over all entries, best first, and reads 500 in a round trip. It ends after the first error.
 //
 // A member whose score changes meanwhile can be missed or yielded twice; every other is yielded once. If
-// the board is replaced or cleared meanwhile, All yields an error instead of mixing two boards.
+// the board is replaced, is cleared or expires meanwhile, All yields an error instead of half a board.
 func (b *Leaderboard) All(ctx context.Context) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		at, err := b.locate(ctx)

@@ -94,3 +94,23 @@ func TestRepeatedSteps(t *testing.T) {
 	require.NoError(t, target.Merge(background, ranking.Sum, source))
 	require.Equal(t, modelOf(ranking.Options{}, scores...).entries(), collect(t, target))
 }
+
+// A backup must not pass for complete if its source expires or is evicted half way.
+func TestAllOfAVanishingBoard(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		c := s.Client(t)
+		for members, isComplete := range map[int]bool{500: true, 501: false} {
+			name := redistest.ID()
+			b := newBoardNamed(t, c, name, nil)
+			require.NoError(t, b.Replace(background, randomPlayers(members, 1e7)))
+			var last error
+			for e, err := range b.All(background) {
+				if last = err; e.Rank == 1 {
+					require.NoError(t, c.PExpire(background, "ranking:"+name, 0).Err())
+				}
+			}
+			require.Equal(t, isComplete, last == nil, "%d members: %v", members, last)
+		}
+	})
+}

@@ -7,10 +7,11 @@
 --          after: the name under which a row that was read before was stored
 -- ARGV[6]  range: the last position; around: how many rows above; between: the worse bound;
 --          after: the score of that row
--- ARGV[7]  around: how many rows below
+-- ARGV[7]  around: how many rows below; after: 1 if rows followed that row when it was read
 --
--- Returns {version, stored name of the last row, position of the first row from 0, its rank, and of
--- each row the member and the score}, or {version} without rows. Error: MISMATCH.
+-- Returns {version, stored name of the last row, 1 if rows follow a long page, position of the first row
+-- from 0, its rank, and of each row the member and the score}, or {version} without rows. A board that
+-- has vanished between two pages has the version 'gone'. Error: MISMATCH.
 
 local b, limit, which = board_at(1), tonumber(ARGV[3]), ARGV[4]
 local board, range = b.key, desc and 'ZREVRANGE' or 'ZRANGE'
@@ -58,10 +59,15 @@ if which == 'between' then
 else
   rows = call(range, board, from, to, 'WITHSCORES')
 end
-if not rows[1] then return {version_of(b)} end
+if not rows[1] then
+  local is_gone = which == 'after' and ARGV[7] == '1' and call('EXISTS', board) == 0
+  return {is_gone and 'gone' or version_of(b)}
+end
 
-local reply = {version_of(b), rows[#rows - 1], from, read_rank(b, rows[1], rows[2])}
-for i = 1, #rows do reply[i + 4] = rows[i] end
+local page_size = 500 -- as pageSize in Go; no shorter page is continued
+local has_more = #rows >= 2 * page_size and call('ZCARD', board) > tonumber(from) + #rows / 2
+local reply = {version_of(b), rows[#rows - 1], has_more and 1 or 0, from, read_rank(b, rows[1], rows[2])}
+for i = 1, #rows do reply[i + 5] = rows[i] end
 if own_mark or b.has_numbers then
   local numbered = '^.' .. string.rep('[0-o]', 9) .. '.'
   for i = 1, #rows, 2 do
@@ -70,7 +76,7 @@ if own_mark or b.has_numbers then
     local mark = is_own and own_mark or mark_of(b, name)
     if mark then
       if mark ~= own_mark then return mismatch(mark) end
-      reply[i + 4] = string.sub(name, 11)
+      reply[i + 5] = string.sub(name, 11)
     end
   end
 end

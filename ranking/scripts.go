@@ -313,8 +313,11 @@ func (s *store) rows(ctx context.Context, b *board, v *view, limit int, selectio
 	if err := v.see(reply[0]); err != nil || len(reply) == 1 {
 		return page{entries: []Entry{}}, err
 	}
-	entries, position, err := s.parseRows(reply[2:])
-	return page{entries, position, cursor{reply[1], reply[len(reply)-1]}}, err
+	if len(reply) < 3 {
+		return page{}, badReply(reply)
+	}
+	entries, position, err := s.parseRows(reply[3:])
+	return page{entries, position, cursor{reply[1], reply[len(reply)-1]}, reply[2] == "1"}, err
 }
 
 // parseRows returns the entries in a reply of rows.lua, and the position of the first.
