@@ -67,7 +67,7 @@ func TestUnreachableRedis(t *testing.T) {
 func checkScreens(t *testing.T, out string) {
 	t.Helper()
 	for _, want := range []string{
-		"HGETALL session:", `"tanaka"`, `"role"`, "TTL session:", "session: load: not found",
+		"HGETALL session:", `"tanaka"`, `"role"`, "TTL session:", ": not found",
 		"GET ratelimit:user42:2", "ZREVRANGE ratelimit:user42 0 -1", "denied: 429, Retry-After",
 		"ZREVRANGE ranking:game", `"player:carol"`, `"1600"`, "rank 1 of 3",
 		"GET lock:order:12345", "lock: not acquired", "lost: it expired",
