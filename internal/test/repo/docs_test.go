@@ -20,7 +20,7 @@ var (
 // TestLinks follows every link from one page to another, to its heading. The README has a link to
 // each page in docs/, and docs/internals/README.md to each page there.
 func TestLinks(t *testing.T) {
-	t.Parallel()
+	t.Chdir(root)
 	linked := map[string]bool{}
 	var pages []string
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {

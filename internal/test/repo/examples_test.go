@@ -50,7 +50,7 @@ func exported(t *testing.T, folder string) (decls []ast.Decl) {
 // TestEveryNameIsInAnExample checks constants, variables, functions, methods and fields. A type is in
 // an example if these are, because a caller rarely writes its name.
 func TestEveryNameIsInAnExample(t *testing.T) {
-	t.Parallel()
+	t.Chdir(root)
 	used := map[string]bool{} // such as "lock.ErrLost", and "Release" for any x.Release or Release: x
 	note := func(n ast.Node) bool {
 		switch n := n.(type) {

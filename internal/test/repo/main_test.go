@@ -2,15 +2,6 @@
 // each exported name, and the headers of scripts. Paths are relative to the repository's root.
 package repo_test
 
-import (
-	"log"
-	"os"
-	"testing"
-)
-
-func TestMain(m *testing.M) {
-	if err := os.Chdir("../../.."); err != nil {
-		log.Fatal(err)
-	}
-	m.Run()
-}
+// Each test changes to root itself. The test cache would not notice a change of directory in TestMain,
+// and would then watch the wrong files.
+const root = "../../.."

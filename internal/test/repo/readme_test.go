@@ -19,7 +19,7 @@ var (
 // TestReadmeIsCode finds each block of Go and SQL in the READMEs and in docs/ in an example, line
 // by line.
 func TestReadmeIsCode(t *testing.T) {
-	t.Parallel()
+	t.Chdir(root)
 	var examples strings.Builder
 	var pages []string
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
@@ -56,7 +56,7 @@ func TestReadmeIsCode(t *testing.T) {
 
 // TestJapanesePages compares the code of each Japanese page with that of the English one.
 func TestJapanesePages(t *testing.T) {
-	t.Parallel()
+	t.Chdir(root)
 	for japanese, english := range map[string]string{"README.ja.md": "README.md", "docs/ja/locks.md": "docs/locks.md"} {
 		var blocks [2][]string
 		for i, page := range []string{english, japanese} {
@@ -82,7 +82,7 @@ func flat(code string) string {
 
 // TestReadmeCommands finds the two most important commands on the first screen.
 func TestReadmeCommands(t *testing.T) {
-	t.Parallel()
+	t.Chdir(root)
 	text, err := os.ReadFile("README.md")
 	require.NoError(t, err)
 	lines := strings.SplitN(string(text), "\n", 41)

@@ -21,7 +21,7 @@ var (
 // "-- ARGV[3]...  fields" the third argument and all that follow. A file prelude.lua precedes the other scripts of its folder, so
 // both are checked together.
 func TestScriptHeaders(t *testing.T) {
-	t.Parallel()
+	t.Chdir(root)
 	scripts := 0
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".lua" {
