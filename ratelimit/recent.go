@@ -8,30 +8,48 @@ import (
 
 // recent remembers which counters of fixed windows were below their limit a moment ago. It may be
 // wrong: that costs round trips, but no event.
+//
+// It is a set-associative cache, so that keys whose hashes collide do not displace each other.
 type recent struct {
-	seed  maphash.Seed
-	slots [1 << 14]atomic.Uint32 // the hash of such a counter's key, or 0
+	seed   maphash.Seed
+	groups [1 << 11]recentGroup
 }
+
+// A recentGroup has the hashes of keys, the newest first. An empty slot is 0.
+type recentGroup [8]atomic.Uint32
 
 func newRecent() *recent { return &recent{seed: maphash.MakeSeed()} }
 
-func (r *recent) slot(key string) (slot *atomic.Uint32, hash uint32) {
+func (r *recent) group(key string) (group *recentGroup, hash uint32) {
 	sum := maphash.String(r.seed, key)
-	return &r.slots[sum%uint64(len(r.slots))], uint32(sum>>32) | 1
+	return &r.groups[sum%uint64(len(r.groups))], uint32(sum>>32) | 1
+}
+
+func (g *recentGroup) has(hash uint32) bool {
+	for i := range g {
+		if g[i].Load() == hash {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *recent) hasRoom(key string) bool {
-	slot, hash := r.slot(key)
-	return slot.Load() == hash
+	group, hash := r.group(key)
+	return group.has(hash)
 }
 
 func (r *recent) set(key string, hasRoom bool) {
-	slot, hash := r.slot(key)
-	switch known := slot.Load() == hash; {
+	group, hash := r.group(key)
+	switch known := group.has(hash); {
 	case hasRoom && !known:
-		slot.Store(hash)
+		for i := 0; i < len(group) && hash != 0; i++ { // the oldest drops out
+			hash = group[i].Swap(hash)
+		}
 	case !hasRoom && known:
-		slot.Store(0)
+		for i := range group { // concurrent calls may have added it twice
+			group[i].CompareAndSwap(hash, 0)
+		}
 	}
 }
 
