@@ -44,7 +44,7 @@ func (b *Leaderboard) replace(ctx context.Context, entries iter.Seq2[Entry, erro
 		if err := firstError(err, ctx.Err(), checkScore(e.Member, e.Score)); err != nil {
 			return fmt.Errorf("%w (entry %d)", err, count)
 		}
-		if len(pairs) == 2*maxBatch || bytes >= maxChunkBytes {
+		if len(pairs) >= 2*b.chunkSize(count) || bytes >= maxChunkBytes {
 			if err := st.load(ctx, pairs); err != nil {
 				return err
 			}
@@ -53,4 +53,15 @@ func (b *Leaderboard) replace(ctx context.Context, entries iter.Seq2[Entry, erro
 		pairs, bytes = append(pairs, formatScore(e.Score), e.Member), bytes+len(e.Member)
 	}
 	return st.commit(ctx, pairs)
+}
+
+// chunkSize returns how many entries Replace sends at once after it has seen count of them. A board
+// and its companion outgrow their hash tables together, and while those are large, every entry then
+// touches new memory. Short chunks spread that cost over more commands.
+func (b *Leaderboard) chunkSize(count int) int {
+	const large, short = 100_000, 200
+	if count > large && (b.options.Ties == EarliestFirst || b.options.Ties == Dense) {
+		return short
+	}
+	return maxBatch
 }

@@ -84,12 +84,21 @@ func BenchmarkScale(b *testing.B) {
 		}
 		if i == 0 {
 			printSmallCalls(b, c, n)
+			printBlockingMerge(b, c)
 			fmt.Printf("\n| Call on %d members | Duration | Longest command |\n|---|---|---|\n", n)
 		}
 		fmt.Printf("| %s | %.3f s | < %d ms |\n", job.name, took.Seconds(), command.Milliseconds()+1)
 		longest = max(longest, command)
 	}
 	b.ReportMetric(longest.Seconds()*1000, "ms/longest-command")
+}
+
+// printBlockingMerge prints how long the command takes that the chunks of Merge avoid.
+func printBlockingMerge(b *testing.B, c *redis.Client) {
+	patient, began := c.WithTimeout(10*time.Minute), time.Now()
+	require.NoError(b, patient.ZUnionStore(background, "union", &redis.ZStore{Keys: []string{"ranking:large"}}).Err())
+	fmt.Printf("\nOne ZUNIONSTORE takes %.1f s.\n", time.Since(began).Seconds())
+	require.NoError(b, patient.Del(background, "union").Err())
 }
 
 func printSmallCalls(b *testing.B, c *redis.Client, n int) {
