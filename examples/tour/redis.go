@@ -95,8 +95,8 @@ func refuseTaken(ctx context.Context, client *redis.Client) error {
 func keys(ctx context.Context, client *redis.Client, pattern string) ([]string, error) {
 	found := map[string]struct{}{}
 	iter := client.Scan(ctx, 0, pattern, 1000).Iterator()
-	for iter.Next(ctx) {
-		found[iter.Val()] = struct{}{}
+	for key := range iter.Vals(ctx) {
+		found[key] = struct{}{}
 	}
 	return sorted(found), iter.Err()
 }
