@@ -216,7 +216,7 @@ func TestSlotMoves(t *testing.T) {
 // A lease is renewed while its slot moves, though some keys of its lock do not exist.
 func TestRenewalWhileASlotMoves(t *testing.T) {
 	t.Parallel()
-	cluster := redistest.OwnCluster(t, 2, time.Minute)
+	cluster := redistest.OwnCluster(t, 3, time.Minute)
 	tag := "{" + redistest.ID() + "}"
 	locks := newLocker(t, cluster.Client(t), &lock.Options{TTL: 3 * time.Second})
 	leases := map[string]*lock.Lease{}
