@@ -17,7 +17,7 @@ holds "the login succeeds" is "$status" 200
 first=$(field server)
 
 step "Look into Redis: a hash with a TTL"
-redis --scan --pattern 'session:*'
+redis --scan --pattern 'session:[^~]*' # without the user's index
 key=$reply
 holds "there is one session" matches "$key" '^session:[^[:space:]]+$'
 redis HGETALL "$key"
