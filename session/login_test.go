@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -29,10 +30,12 @@ func TestMaxPerUserAfterAWrite(t *testing.T) {
 	})
 }
 
+// Not in virtual time: a pipeline that ends many sessions blocks miniredis's unbuffered connection.
 func TestMaxPerUserWithParallelWrites(t *testing.T) {
 	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		store := newStore[user](t, s.Client(t), &session.Options{UserField: "user_id", MaxPerUser: 2})
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		s.OnlyOurs(t)
+		store := newStore[user](t, s.Client(t), &session.Options{UserField: "user_id", MaxPerUser: 2, Timeout: time.Minute})
 		var all sync.WaitGroup
 		for range 4 {
 			for _, write := range writes {
