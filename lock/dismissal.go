@@ -2,6 +2,7 @@ package lock
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
@@ -10,6 +11,7 @@ import (
 const (
 	maxDismissals = 100         // locks at a time; the others expire by themselves
 	maxDismissed  = 1000        // tokens in one request
+	maxBacklog    = 100_000     // tokens of one lock that wait for a request; the others expire by themselves
 	lateness      = time.Second // how late a request may arrive
 )
 
@@ -36,7 +38,7 @@ func (c *claim) dismissLater(ctx context.Context, late bool, tokens ...any) {
 		d = &dismissal{}
 		l.dismissals[c.key()] = d
 	}
-	if len(d.tokens) >= maxDismissed { // Redis does not reply; they expire by themselves
+	if len(d.tokens) >= maxBacklog {
 		l.mu.Unlock()
 		return
 	}
@@ -56,9 +58,8 @@ func (c *claim) dismissAll(ctx context.Context, d *dismissal) {
 	l := c.locker
 	l.mu.Lock()
 	for len(d.tokens) > 0 {
-		n := min(len(d.tokens), maxDismissed)
-		tokens, late, expires := d.tokens[:n], d.late, time.Now().Add(d.ttl)
-		d.tokens, d.late = d.tokens[n:], nil
+		tokens, late, expires := oneRequest(d.tokens), d.late, time.Now().Add(d.ttl)
+		d.tokens, d.late = d.tokens[len(tokens):], nil
 		l.mu.Unlock()
 		err := rediscall.Cleanup(ctx, func(ctx context.Context) error { return c.dismiss(ctx, tokens) })
 		if err != nil {
@@ -75,7 +76,13 @@ func (c *claim) dismissAll(ctx context.Context, d *dismissal) {
 		if err != nil && l.closing.Err() != nil {
 			break // Close waits
 		}
+		if err != nil { // an outage must not pile them up
+			d.tokens, d.late = oneRequest(d.tokens), oneRequest(d.late)
+		}
 	}
 	delete(l.dismissals, c.key())
 	l.mu.Unlock()
 }
+
+// oneRequest returns the first tokens, as a copy that does not keep the others alive.
+func oneRequest(tokens []any) []any { return slices.Clone(tokens[:min(len(tokens), maxDismissed)]) }

@@ -261,23 +261,35 @@ func TestCrashedHolderThatAlsoWaited(t *testing.T) {
 // Redis must not hand the lock to callers that have given up.
 func TestManyCallersGiveUpAtOnce(t *testing.T) {
 	t.Parallel()
+	const callers, latency = 2500, time.Millisecond
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, others *lock.Locker) {
-		c := s.Client(t)
+		c, direct := s.Client(t), s.Client(t)
+		// Without latency, the scheduler would decide how many callers share a request.
+		c.AddHook(redistest.Around(func(_ []redis.Cmder, send func() error) error {
+			time.Sleep(latency)
+			return send()
+		}))
 		locks, lease := newLocker(t, c, nil), mustLock(t, others.Mutex("x"))
-		sent := redistest.Count(c)
+		sent, end := redistest.Count(c), time.Now().Add(100*latency)
 		var all sync.WaitGroup
-		for range 1000 {
+		waitUntil := func(end time.Time) {
 			all.Go(func() {
-				if _, err := lock.Within(100*time.Millisecond, locks.Mutex("x").Lock)(ctx); !errors.Is(err, lock.ErrNotAcquired) {
+				if _, err := lock.Within(time.Until(end), locks.Mutex("x").Lock)(ctx); !errors.Is(err, lock.ErrNotAcquired) {
 					t.Error(err)
 				}
 			})
 		}
-		redistest.Sleep(50 * time.Millisecond)
+		waitUntil(end.Add(latency / 2)) // the first in the queue is the last to give up
+		redistest.Sleep(10 * latency)
+		for range callers {
+			waitUntil(end)
+		}
+		redistest.Sleep(50 * latency)
 		sent.Reset()
 		all.Wait()
-		redistest.Sleep(time.Millisecond)
-		require.Less(t, sent.Trips(), 60, "fewer than callers by far")
+		redistest.Sleep(20 * latency)
+		require.Less(t, sent.Trips(), 10)
+		require.Zero(t, queued(direct, "x"))
 		require.NoError(t, lease.Release(ctx))
 		mustLock(t, others.Mutex("x"))
 	})
