@@ -18,6 +18,7 @@ type claim struct {
 	millis  any   // ttl, boxed once
 	permits int   // of a semaphore
 	err     error // why it cannot be acquired
+	ttlErr  error // likewise, until withTTL replaces the TTL
 }
 
 // A kind of holder, as the scripts call it.
@@ -52,8 +53,8 @@ func (c *claim) key() string { return c.keys[0].(string) }
 
 // ready returns why the lock cannot be used, if so.
 func (c *claim) ready() error {
-	if c.err != nil {
-		return c.err
+	if err := cmp.Or(c.err, c.ttlErr); err != nil {
+		return err
 	}
 	if c.locker.closing.Err() != nil {
 		return ErrClosed
@@ -67,9 +68,7 @@ func (c *claim) failed(op string, err error) error { return &opError{op, c.name,
 func (c *claim) withTTL(ttl time.Duration) claim {
 	changed := *c
 	changed.ttl, changed.millis = ttl.Truncate(time.Millisecond), ttl.Milliseconds()
-	if changed.err == nil {
-		changed.err = checkTime("the TTL", ttl)
-	}
+	changed.ttlErr = checkTime("the TTL", ttl)
 	return changed
 }
 

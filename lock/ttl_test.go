@@ -38,7 +38,7 @@ func TestWithTTL(t *testing.T) {
 		}
 		m := locks.Mutex("x")
 		for _, ttl := range []time.Duration{-1, 0, time.Microsecond, math.MaxInt64} {
-			m.WithTTL(ttl)
+			require.NoError(t, mustLock(t, m.WithTTL(ttl).WithTTL(time.Second)).Release(ctx), "the last TTL counts")
 			for kind, acquire := range kindsWithTTL(locks, "x", ttl) {
 				_, err := acquire(ctx)
 				require.ErrorContains(t, err, "must be at least 1ms", kind)
