@@ -1,6 +1,7 @@
 package redispatterns_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -67,11 +68,34 @@ func newVirtualRedis(t *testing.T) *redis.Client {
 	server := miniredis.NewMiniRedis() // not started: the client calls it directly
 	server.ClockTTL(true)
 	rdb := redis.NewClient(&redis.Options{
-		Addr:   "127.0.0.1:6379",
-		Dialer: func(context.Context, string, string) (net.Conn, error) { return server.Dial() },
+		Addr: "127.0.0.1:6379",
+		Dialer: func(context.Context, string, string) (net.Conn, error) {
+			conn, err := server.Dial()
+			return &bufferedConn{Conn: conn}, err
+		},
 	})
 	t.Cleanup(func() { rdb.Close() })
 	return rdb
+}
+
+// bufferedConn writes in the background, as a socket does. On miniredis's unbuffered connection, a
+// pipeline above 4 KiB would time out.
+type bufferedConn struct {
+	net.Conn
+	written chan struct{} // closed when the latest write has ended
+}
+
+func (c *bufferedConn) Write(p []byte) (int, error) {
+	data, previous, written := bytes.Clone(p), c.written, make(chan struct{})
+	c.written = written
+	go func() {
+		defer close(written)
+		if previous != nil {
+			<-previous
+		}
+		c.Conn.Write(data) // after a failure, the next read fails too
+	}()
+	return len(p), nil
 }
 
 func TestYourLimit(t *testing.T) {
@@ -152,4 +176,27 @@ func TestYourServiceWithoutRedis(t *testing.T) {
 	if _, err := store.Start(t.Context(), member{UserID: 42}); err == nil {
 		t.Fatal("want an error")
 	}
+}
+
+func TestVirtualRedisTakesLongPipelines(t *testing.T) {
+	type User struct {
+		Name string `redis:"name"`
+	}
+	synctest.Test(t, func(t *testing.T) {
+		store, err := session.New[User](newVirtualRedis(t), &session.Options{UserField: "name"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 200 { // several times go-redis's write buffer
+			if _, err := store.Start(t.Context(), User{Name: "alice"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := store.EndAll(t.Context(), "alice"); err != nil {
+			t.Fatal(err)
+		}
+		if left, err := store.List(t.Context(), "alice"); err != nil || len(left) > 0 {
+			t.Fatal(len(left), err)
+		}
+	})
 }
