@@ -98,6 +98,25 @@ func TestLongReadsWhileOthersWrite(t *testing.T) {
 	require.Equal(t, collect(t, direct)[:2], around)
 }
 
+func TestLongGetManyWhileASmallBoardIsReplaced(t *testing.T) {
+	t.Parallel()
+	s, names := redistest.Real(t), slices.Collect(maps.Keys(numbered(1001, third)))
+	for _, ties := range []ranking.Ties{ranking.ByName, ranking.Competition, ranking.Dense, ranking.EarliestFirst} {
+		for _, size := range []int{7, 600} {
+			name, opts := redistest.ID(), &ranking.Options{Ties: ties}
+			direct := newBoardNamed(t, s.Client(t), name, opts)
+			fill(t, direct, scored{"m00000", -1}, scored{"m01000", -2})
+			replace := sync.OnceFunc(func() {
+				scores := append(players(size, third), scored{"m01000", 1}, scored{"stranger", 1e6})
+				require.NoError(t, direct.Replace(background, entriesOf(scores...)))
+			})
+			reader := newBoardNamed(t, interrupted(t, s, func(int) { replace() }), name, opts)
+			found := must(reader.GetMany(background, names...))
+			require.Equal(t, collect(t, direct)[1:], found, "ties %v, %d members", ties, size)
+		}
+	}
+}
+
 // The first write with Dense builds the companion, while writers with other options continue.
 func TestBuildingTheDenseCompanion(t *testing.T) {
 	t.Parallel()

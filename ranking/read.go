@@ -67,9 +67,12 @@ func (b *Leaderboard) getMany(ctx context.Context, members []string) ([]Entry, e
 	entries, err := restarting(func() (entries []Entry, _ error) {
 		views := make([]view, 1)
 		for some := range slices.Chunk(members, maxBatch) {
-			_, found, err := b.find(ctx, []*board{at}, views, some)
+			totals, found, err := b.find(ctx, []*board{at}, views, some)
 			if err != nil {
 				return nil, err
+			}
+			if totals[0] < pageSize && len(members) > maxBatch {
+				return b.findOnSmallBoard(ctx, at, members)
 			}
 			entries = append(entries, found...)
 		}
@@ -84,6 +87,23 @@ func (b *Leaderboard) getMany(ctx context.Context, members []string) ([]Entry, e
 	}
 	slices.SortStableFunc(entries, func(x, y Entry) int { return cmp.Compare(x.Rank, y.Rank) })
 	return entries, nil
+}
+
+// findOnSmallBoard returns the entries of sorted members, in that order. It reads the whole board at
+// once, because chunks would not notice a replacement of a board that is too small to get a version.
+func (s *store) findOnSmallBoard(ctx context.Context, b *board, members []string) ([]Entry, error) {
+	entries, err := s.list(ctx, b, pageSize, nil, "range", 0, pageSize-1)
+	if err != nil {
+		return nil, err
+	}
+	if len(entries) == pageSize { // it is no longer small
+		return nil, errReplaced
+	}
+	slices.SortFunc(entries, func(x, y Entry) int { return cmp.Compare(x.Member, y.Member) })
+	return slices.DeleteFunc(entries, func(e Entry) bool {
+		_, wanted := slices.BinarySearch(members, e.Member)
+		return !wanted
+	}), nil
 }
 
 // Top returns the n best entries.
