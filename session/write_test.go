@@ -186,7 +186,7 @@ func TestTextThatCannotBeRead(t *testing.T) {
 
 // 1000 increments of one session at the same time: each that succeeds is counted once.
 func TestContendedUpdates(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its goroutines would starve tests whose timeouts are real.
 	test := func(t *testing.T, s *redistest.Server) {
 		store := newStore[user](t, s.Client(t), &session.Options{Timeout: time.Minute})
 		sess := start(t, store, user{})
