@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -146,6 +147,7 @@ func ExampleOnce_cron() {
 
 type response struct {
 	Status int
+	Header http.Header
 	Body   []byte
 }
 
@@ -157,7 +159,10 @@ func idempotent(once *lock.Once, handle func(*http.Request) (response, error)) h
 			return
 		}
 		id := fmt.Sprintf("%q %q", userOf(r), key) // nobody can replay another user's response
-		stored, _, err := once.Result(r.Context(), id, func(ctx context.Context) ([]byte, error) {
+		// A client that times out will retry, so the work must outlast its connection.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), time.Minute)
+		defer cancel()
+		stored, _, err := once.Result(ctx, id, func(ctx context.Context) ([]byte, error) {
 			first, err := handle(r.WithContext(ctx))
 			if err != nil {
 				return nil, err // nothing is stored, so a retry calls handle again
@@ -173,6 +178,7 @@ func idempotent(once *lock.Once, handle func(*http.Request) (response, error)) h
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 			return
 		}
+		maps.Copy(w.Header(), first.Header)
 		w.WriteHeader(first.Status)
 		_, _ = w.Write(first.Body)
 	}
@@ -199,7 +205,7 @@ func ExampleOnce_Result() {
 	orders := 0
 	createOrder := func(*http.Request) (response, error) {
 		orders++
-		return response{http.StatusCreated, fmt.Append(nil, "order ", orders)}, nil
+		return response{Status: http.StatusCreated, Body: fmt.Append(nil, "order ", orders)}, nil
 	}
 	mux := http.NewServeMux()
 	mux.Handle("POST /orders", idempotent(locks.Once("orders", 24*time.Hour), createOrder))
