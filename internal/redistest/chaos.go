@@ -21,12 +21,15 @@ type Chaos struct {
 
 	mu     sync.Mutex
 	random *rand.Rand
-	late   sync.WaitGroup
+	late   int       // requests that are yet to be executed
+	landed sync.Cond // signals that late has changed
 }
 
 // NewChaos returns a Chaos whose requests go through client, which should have ContextTimeoutEnabled.
 func NewChaos(client *redis.Client, seed uint64, faults float64) *Chaos {
-	return &Chaos{Client: client, Faults: faults, random: rand.New(rand.NewPCG(seed, 0))}
+	c := &Chaos{Client: client, Faults: faults, random: rand.New(rand.NewPCG(seed, 0))}
+	c.landed.L = &c.mu
+	return c
 }
 
 // Calm ends the faults, except those that have begun.
@@ -36,8 +39,22 @@ func (c *Chaos) Calm() {
 	c.Faults = 0
 }
 
-// Settle waits until all late requests have been executed.
-func (c *Chaos) Settle() { c.late.Wait() }
+// Settle waits until all late requests have been executed. Background work may send more meanwhile,
+// which a sync.WaitGroup would not allow.
+func (c *Chaos) Settle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.late > 0 {
+		c.landed.Wait()
+	}
+}
+
+func (c *Chaos) addLate(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.late += n
+	c.landed.Broadcast()
+}
 
 type chaosFault int
 
@@ -108,11 +125,13 @@ func (c *Chaos) run(ctx context.Context, cmds []redis.Cmder, execute func() erro
 		return fail("read", os.ErrDeadlineExceeded)
 	case lateRequest:
 		cmds := copies(cmds) // the caller may change its own meanwhile
-		c.late.Go(func() {
+		c.addLate(1)
+		go func() {
+			defer c.addLate(-1)
 			c.timeout(ctx)
 			time.Sleep(d)
 			c.copy(ctx, cmds)
-		})
+		}()
 		c.timeout(ctx)
 		return fail("read", os.ErrDeadlineExceeded)
 	case slowReply:
