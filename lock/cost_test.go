@@ -209,7 +209,10 @@ func TestThousandWaiters(t *testing.T) {
 
 		require.NoError(t, locks.Close())
 		require.NoError(t, crowded.Close())
-		redistest.Eventually(t, func() bool { return len(channels(t, c, "*")) == 1 }, "only the holder's channel is left")
+		redistest.Eventually(t, func() bool {
+			left := channels(t, c, "*") // the holder unsubscribes too once it has been idle for long enough
+			return len(left) == 0 || (len(left) == 1 && left[0] == channelOf(leases[0]))
+		}, "at most the holder's channel is left")
 		redistest.Eventually(t, func() bool { return runtime.NumGoroutine() < goroutines+many/100 }, "the waiters' goroutines end")
 		redistest.Eventually(t, func() bool { return len(keysWithoutLabels(c)) == 0 }, "nothing is left in Redis")
 	}
