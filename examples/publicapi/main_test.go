@@ -1,9 +1,11 @@
 package main
 
 import (
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,12 +26,14 @@ func TestLimitWithoutRedis(t *testing.T) {
 	}
 	require.Equal(t, http.StatusOK, get("203.0.113.7"))
 	redis.Close()
-	allowed := 0
+	allowed, began := 0, time.Now()
 	for range 150 {
 		if get("203.0.113.8") == http.StatusOK {
 			allowed++
 		}
 	}
-	require.Equal(t, 100, allowed)
+	slid := int(math.Ceil(100 * time.Since(began).Minutes())) // if a new window has begun meanwhile
+	require.GreaterOrEqual(t, allowed, 100)
+	require.LessOrEqual(t, allowed, 100+slid)
 	require.Equal(t, http.StatusOK, get("203.0.113.9"))
 }
