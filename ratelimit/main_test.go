@@ -18,6 +18,7 @@ import (
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("rapid.checks", strconv.Itoa(5*int(redistest.Long().Seconds())))
+	_ = flag.Set("rapid.seed", strconv.FormatUint(redistest.FirstSeed(), 10))
 	redistest.Main(m)
 }
 

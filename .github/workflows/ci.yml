@@ -83,6 +83,8 @@ jobs:
       - run: go get github.com/redis/go-redis/v9@latest && go mod tidy
       - run: go vet ./...
       - run: go test ./...
+        env:
+          REDISPATTERNS_SEED: random # the other jobs use fixed seeds
 
   actionlint:
     runs-on: ubuntu-latest
