@@ -1,9 +1,0 @@
--- trim.lua removes one batch of the worst members.
---
--- KEYS[1]...  the four keys of the board
--- ARGV[3]  how many of the best members are kept
---
--- Returns how many were removed. Error: MISMATCH.
-
-local b = writable_at(1)
-return board_mismatch(b) or cut(b, tonumber(ARGV[3]), batch)
