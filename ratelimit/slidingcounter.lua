@@ -1,9 +1,0 @@
--- slidingcounter.lua handles the requests to a sliding counter that counterfast.lua leaves.
---
--- ARGV[1]     the tag of the limit
--- ARGV[2]     the limit
--- ARGV[3]     the length of a window
--- ARGV[4]...  the request, as in apply.lua
---
--- Returns the reply of apply.lua.
-return applySingle({kind = sliding, tag = ARGV[1], limit = tonumber(ARGV[2]), length = tonumber(ARGV[3]) + 0.0}, 4)
