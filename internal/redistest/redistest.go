@@ -171,6 +171,15 @@ func Long() time.Duration {
 	return 2 * time.Second
 }
 
+// Slow skips a test that takes seconds, unless REDISPATTERNS_SLOW=1. This keeps a first
+// "go test ./..." short. CI sets the variable for every server.
+func Slow(t testing.TB) {
+	t.Helper()
+	if os.Getenv("REDISPATTERNS_SLOW") != "1" {
+		t.Skip("slow: set REDISPATTERNS_SLOW=1")
+	}
+}
+
 // Large reports whether tests run that need gigabytes of memory or many minutes:
 // REDISPATTERNS_LARGE=1.
 func Large() bool { return os.Getenv("REDISPATTERNS_LARGE") == "1" }
