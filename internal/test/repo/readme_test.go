@@ -16,8 +16,8 @@ var (
 	anyBlock  = regexp.MustCompile("(?ms)^```(?:go|console|sql)\n.*?^```$")
 )
 
-// TestReadmeIsCode finds each block of Go and SQL in the READMEs and in docs/ in an example, line
-// by line.
+// TestReadmeIsCode finds each block of Go and SQL in the READMEs and in docs/ in an example or
+// in a guide*_test.go, line by line.
 func TestReadmeIsCode(t *testing.T) {
 	t.Chdir(root)
 	var examples strings.Builder
@@ -29,7 +29,7 @@ func TestReadmeIsCode(t *testing.T) {
 		switch name := filepath.Base(path); {
 		case path == "README.md", path == "README.ja.md", strings.HasPrefix(path, "docs"+string(filepath.Separator)) && filepath.Ext(name) == ".md":
 			pages = append(pages, path)
-		case strings.HasPrefix(name, "example") && strings.HasSuffix(name, "_test.go"),
+		case (strings.HasPrefix(name, "example") || strings.HasPrefix(name, "guide")) && strings.HasSuffix(name, "_test.go"),
 			strings.HasPrefix(path, "examples"+string(filepath.Separator)) && filepath.Ext(name) == ".go":
 			source, err := os.ReadFile(path)
 			if err != nil {
