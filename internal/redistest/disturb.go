@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -204,6 +206,43 @@ func (m *Migration) Finish(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// A Placement says where the keys of a migrating slot are.
+type Placement string
+
+// A migration begins with all keys on the old master, and ends with all on the new one.
+const (
+	KeysOnOldMaster Placement = "keys on the old master"
+	KeysOnNewMaster Placement = "keys on the new master"
+)
+
+// Placements lists each Placement.
+var Placements = []Placement{KeysOnOldMaster, KeysOnNewMaster}
+
+// HoldMigration begins to move the slot of a key, and leaves the move unfinished until the test ends
+// or calls finish. The cluster must be the test's own, with three masters.
+//
+// Redis replies TRYAGAIN to a command with several keys unless all of them exist on one master. Such
+// a command can only succeed after finish, which may be called from any goroutine, and again.
+func (c *Cluster) HoldMigration(t testing.TB, key string, keys Placement) (finish func()) {
+	t.Helper()
+	ctx := context.WithoutCancel(t.Context()) // t.Context ends before the clean-up
+	m := Must[*Migration](t)(c.Migrate(ctx, key))
+	finish = sync.OnceFunc(func() {
+		_, err := m.MoveKeys(ctx)
+		if err == nil {
+			err = m.Finish(ctx)
+		}
+		if err != nil {
+			t.Errorf("finish the migration of slot %d: %v", m.slot, err)
+		}
+	})
+	t.Cleanup(finish)
+	if keys == KeysOnNewMaster {
+		Must[int](t)(m.MoveKeys(ctx))
+	}
+	return finish
 }
 
 func (p *Process) id(ctx context.Context) (id string, err error) {

@@ -262,12 +262,12 @@ func (l *link) requests() {
 	defer l.close()
 	in := bufio.NewReader(l.client)
 	for {
-		name, raw, err := readCommand(in)
+		args, raw, err := readCommand(in)
 		if err != nil {
 			return
 		}
 		l.proxy.passes()
-		switch f := l.proxy.meets(name); f {
+		switch f := l.proxy.meets(args[0]); f {
 		case closeBefore:
 			return
 		case dropReply, closeAfter:
@@ -315,9 +315,9 @@ func (l *link) replies() {
 	}
 }
 
-// readCommand reads a command, which is an array of bulk strings. It returns its name in lower
-// case, and all bytes.
-func readCommand(in *bufio.Reader) (name string, raw []byte, err error) {
+// readCommand reads a command, which is an array of bulk strings. It returns them, with the
+// name in lower case, and all bytes.
+func readCommand(in *bufio.Reader) (args []string, raw []byte, err error) {
 	line := func() (int, error) {
 		b, err := in.ReadSlice('\n')
 		raw = append(raw, b...)
@@ -326,23 +326,25 @@ func readCommand(in *bufio.Reader) (name string, raw []byte, err error) {
 		}
 		return strconv.Atoi(strings.TrimSpace(string(b[1:])))
 	}
-	args, err := line()
+	count, err := line()
 	if err != nil {
-		return "", nil, err
+		return nil, nil, err
 	}
-	for i := range args {
+	if count < 1 {
+		return nil, nil, errors.New("an empty command")
+	}
+	for range count {
 		size, err := line()
 		if err != nil {
-			return "", nil, err
+			return nil, nil, err
 		}
 		from := len(raw)
 		raw = append(raw, make([]byte, size+2)...)
 		if _, err := io.ReadFull(in, raw[from:]); err != nil {
-			return "", nil, err
+			return nil, nil, err
 		}
-		if i == 0 {
-			name = strings.ToLower(string(raw[from : from+size]))
-		}
+		args = append(args, string(raw[from:from+size]))
 	}
-	return name, raw, nil
+	args[0] = strings.ToLower(args[0])
+	return args, raw, nil
 }
