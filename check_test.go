@@ -35,7 +35,7 @@ func TestCheckServerSettings(t *testing.T) {
 
 	require.NoError(t, rdb.Do(ctx, "config", "set", "maxmemory-policy", "volatile-lru", "appendonly", "no",
 		"lazyfree-lazy-expire", "no", "timeout", 20).Err())
-	wrong := []string{"volatile-lru.* => set maxmemory-policy noeviction", "=> set appendonly yes", "=> set lazyfree-lazy-expire yes"}
+	wrong := []string{"volatile-lru.* => .*SET maxmemory-policy noeviction", "=> .*SET appendonly yes", "=> .*SET lazyfree-lazy-expire yes"}
 	requireFindings(t, rdb, wrong...)
 	requireFindings(t, mustConnect(t, "rediss://"+s.TLSProxy(t).Addr()+"?skip_verify=true"), append(wrong, "after 20s.* => .*ConnMaxIdleTime")...)
 }
@@ -64,11 +64,11 @@ func TestCheckUnderACLs(t *testing.T) {
 func TestCheckClientSettings(t *testing.T) {
 	t.Parallel()
 	s, p := redistest.Own(t, wellConfigured...)
-	defaults := []string{"=> set ContextTimeoutEnabled", "=> set DialerRetries", "=> set PipelinePoolSize", "=> set ConnMaxIdleTime", "=> set ConnMaxLifetime"}
+	defaults := []string{"=> set ContextTimeoutEnabled", "=> set DialerRetries", "=> set PipelinePoolSize", "=> set ConnMaxIdleTime"}
 	requireFindings(t, s.Client(t), defaults...)
 	requireFindings(t, struct{ *redis.Client }{s.Client(t)}, defaults...)
 	requireFindings(t, struct{ redispatterns.Client }{s.Client(t)}, "settings of the client are unknown")
-	requireFindings(t, mustConnect(t, p.Addr+"?conn_max_lifetime=1h"), "ConnMaxLifetime")
+	requireFindings(t, mustConnect(t, p.Addr+"?conn_max_lifetime=1h"))
 	requireFindings(t, tunedClient(t, p.Addr, -2), "ReadTimeout")
 
 	ring := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": p.Addr}})
@@ -80,7 +80,7 @@ func TestCheckClientSettings(t *testing.T) {
 func tunedClient(t *testing.T, addr string, readTimeout time.Duration) *redis.Client {
 	rdb := redis.NewClient(&redis.Options{
 		Addr: addr, ReadTimeout: readTimeout, ContextTimeoutEnabled: true, DialerRetries: 1, PipelinePoolSize: -1,
-		ConnMaxIdleTime: time.Minute, ConnMaxLifetime: time.Minute,
+		ConnMaxIdleTime: time.Minute,
 	})
 	t.Cleanup(func() { _ = rdb.Close() })
 	return rdb

@@ -62,7 +62,7 @@ func TestConnectSettings(t *testing.T) {
 	require.Equal(t, 1, o.DialerRetries)
 	require.Equal(t, -1, o.PipelinePoolSize)
 	require.Equal(t, 30*time.Second, o.ConnMaxIdleTime)
-	require.Equal(t, 55*time.Second, o.ConnMaxLifetime+o.ConnMaxLifetimeJitter)
+	require.Zero(t, o.ConnMaxLifetime)
 
 	o = mustConnect(t, "redis://"+addr+"/3?protocol=2&context_timeout_enabled=false&dialer_retries=2"+
 		"&pipeline_pool_size=0&idle_timeout=1h&conn_max_lifetime=2s").(*redis.Client).Options()

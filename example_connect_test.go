@@ -63,7 +63,7 @@ func ExampleCheck() {
 	// maxmemory-policy is unknown: the server does not reveal it
 	//   fix: confirm in the server's settings that maxmemory-policy is noeviction, or allow CONFIG GET
 	// appendonly is unknown: the server does not reveal it
-	//   fix: confirm in the server's settings that appendonly is yes, or allow CONFIG GET
+	//   fix: confirm in the server's settings that appendonly is yes, or allow CONFIG GET; turn it on only while the server is running, because a restart that turns it on loses all data
 	// lazyfree-lazy-expire is unknown: the server does not reveal it
 	//   fix: confirm in the server's settings that lazyfree-lazy-expire is yes, or allow CONFIG GET
 }

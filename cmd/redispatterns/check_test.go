@@ -19,7 +19,7 @@ func TestCheckAndDispatch(t *testing.T) {
 		stdout, stderr string
 	}{
 		{rejected, "check -url " + good.Addr, 0, "no findings", ""},
-		{evicting.Addr, "check", 1, "\n  fix: set maxmemory-policy noeviction\n", ""},
+		{evicting.Addr, "check", 1, "\n  fix: run CONFIG SET maxmemory-policy noeviction ", ""},
 		{rejected, "check", 2, "", "WRONGPASS"},
 		{rejected, "check -h", 0, "", "-url URL"},
 		{"", "check", 2, "", "-url or REDIS_URL"},

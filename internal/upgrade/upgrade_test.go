@@ -272,6 +272,5 @@ func TestDeniedCommand(t *testing.T) {
 	before := d.load(t, packedGame+"\n acl setuser default -persist")
 	_, err := Run(t.Context(), d.client, testOptions())
 	require.ErrorContains(t, err, "persist")
-	require.Subset(t, d.dump(t), before)
-	require.Positive(t, d.admin.PTTL(t.Context(), "ranking:~upgrade:{ranking:game}").Val())
+	require.Equal(t, before, d.dump(t), "the copy is removed")
 }
