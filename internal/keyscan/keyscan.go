@@ -1,0 +1,126 @@
+// Package keyscan lists the keys of one server, or of every master of a Cluster or Ring, in constant
+// memory and without blocking Redis.
+//
+// A scan that ends without an error has yielded every matching key that stayed on its server
+// throughout. Like SCAN itself, it can yield a key twice, and can miss one whose slot moves meanwhile.
+//
+// It may import rediscall and topology.
+package keyscan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
+)
+
+// Count is about how many keys Redis examines for one page.
+const Count = 1000
+
+// ErrFailover ends a scan whose server was restarted or replaced. A cursor is valid only in the
+// process that issued it, so going on would skip keys.
+var ErrFailover = errors.New("the server was restarted or replaced during the scan")
+
+// Escape returns a pattern that matches text literally.
+func Escape(text string) string { return globEscaper.Replace(text) }
+
+var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`)
+
+// Pages yields the keys that match a glob pattern, one reply of SCAN at a time, so a page may be
+// empty. An error is the last thing it yields. The timeout applies to each page.
+func Pages(ctx context.Context, c topology.Client, timeout time.Duration, pattern string) iter.Seq2[[]string, error] {
+	return func(yield func([]string, error) bool) {
+		masters, err := mastersOf(ctx, c, timeout)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		for _, master := range masters {
+			for s := (scan{server: master, pattern: pattern}); !s.done; {
+				keys, err := s.next(ctx)
+				if !yield(keys, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// mastersOf lists the masters first, so that the caller sees their keys in one goroutine.
+func mastersOf(ctx context.Context, c topology.Client, timeout time.Duration) ([]*rediscall.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var mu sync.Mutex
+	var masters []*rediscall.Client
+	err := topology.ForEachMaster(ctx, c, func(_ context.Context, server topology.Client) error {
+		master, err := rediscall.NewClient(server, timeout)
+		mu.Lock()
+		defer mu.Unlock()
+		masters = append(masters, master)
+		return err
+	})
+	if err != nil {
+		// The cause is not wrapped, because this timeout must not look like the caller's deadline.
+		return nil, fmt.Errorf("list the masters: %v", err)
+	}
+	return masters, nil
+}
+
+// A scan is one pass over the keys of one server.
+type scan struct {
+	server  *rediscall.Client
+	pattern string
+
+	cursor  uint64
+	process string // that issued the cursor
+	done    bool
+}
+
+type page struct {
+	keys    []string
+	cursor  uint64
+	process string
+}
+
+func (s *scan) next(ctx context.Context) ([]string, error) {
+	cursor := s.cursor
+	p, err := rediscall.Repeat(ctx, s.server, "", func(ctx context.Context) (page, error) {
+		// A pipeline uses one connection, so INFO describes the process that answers the SCAN.
+		keys := redis.NewScanCmd(ctx, nil, "scan", cursor, "match", s.pattern, "count", Count)
+		info := redis.NewStringCmd(ctx, "info", "server", "replication")
+		err := s.server.Pipelined(ctx, keys, info)
+		if keys.Err() == nil && rediscall.IsReply(info.Err()) {
+			err = nil // an ACL or a proxy that refuses INFO costs the safeguard, not the scan
+		}
+		p := page{process: processOf(info.Val())}
+		p.keys, p.cursor = keys.Val()
+		return p, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if cursor != 0 && p.process != s.process {
+		return nil, ErrFailover
+	}
+	s.cursor, s.process, s.done = p.cursor, p.process, p.cursor == 0
+	return p.keys, nil
+}
+
+// processOf identifies a server by its reply to INFO. The role counts, because a demoted master may
+// load all its keys again.
+func processOf(info string) (process string) {
+	for line := range strings.Lines(info) {
+		if strings.HasPrefix(line, "run_id:") || strings.HasPrefix(line, "role:") {
+			process += line
+		}
+	}
+	return process
+}
