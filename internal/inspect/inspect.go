@@ -1,0 +1,82 @@
+// Package inspect does the work of the operator's command: it explains and corrects what the four
+// packages have stored, without knowing the application's options or structs.
+//
+// There is one file for each package. Its methods return plain structs, whose JSON form is the
+// command's output with -json; cmd/redispatterns only parses flags and prints. They keep these rules:
+//
+//   - Reading writes nothing and renews nothing. A method that can change data does so only if its
+//     argument apply is true, and otherwise returns what it would do.
+//   - Names are literal. A pattern only narrows a scan, and each key that it finds is parsed.
+//   - No command is unbounded, and a scan keeps only what it reports.
+//   - No result or error contains a session's secret or a lock's token.
+//   - Data is changed through the packages' own calls where they exist.
+//
+// It may import the four packages, and internal/format for the stored forms that it shares with them.
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/keyscan"
+)
+
+// ErrNotFound is wrapped by the error for a user, key, lock, board or member that does not exist.
+var ErrNotFound = errors.New("not found")
+
+const (
+	// timeout limits each call of Redis. An operator may be far away, and would rather wait than fail.
+	timeout = 10 * time.Second
+
+	// maxPasses limits the scans of one operation, in case the application recreates keys as fast as
+	// they are removed, or servers keep failing over.
+	maxPasses = 10
+)
+
+// An Inspector looks at one Redis: a server, a Sentinel group or a Cluster.
+type Inspector struct {
+	Client redis.UniversalClient
+
+	// Progress, if set, is called during a scan with the number of matching keys so far.
+	Progress func(keys int)
+}
+
+// scan calls visit with the keys that match a glob pattern, a page at a time. A key can come twice.
+// After a failover the scan fails, because visit may have counted what it would see again.
+func (in *Inspector) scan(ctx context.Context, pattern string, visit func(keys []string) error) error {
+	found := 0
+	for keys, err := range keyscan.Pages(ctx, in.Client, timeout, pattern) {
+		if err == nil && len(keys) > 0 {
+			err = visit(keys)
+		}
+		if err != nil {
+			return err
+		}
+		if found += len(keys); in.Progress != nil {
+			in.Progress(found)
+		}
+	}
+	return nil
+}
+
+// sweep scans for an operation that changes data, until a whole pass finds nothing left to do. One
+// pass is not enough, because it misses keys if a server fails over or a slot moves. The function
+// change reports whether it found work among the keys.
+func (in *Inspector) sweep(ctx context.Context, pattern string, change func(keys []string) (found bool, err error)) error {
+	for range maxPasses {
+		clean := true
+		err := in.scan(ctx, pattern, func(keys []string) error {
+			found, err := change(keys)
+			clean = clean && !found
+			return err
+		})
+		if !errors.Is(err, keyscan.ErrFailover) && (err != nil || clean) {
+			return err
+		}
+	}
+	return fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
+}
