@@ -3,8 +3,10 @@ package ratelimit_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -258,4 +260,126 @@ func TestOutageLongerThanAnEstimate(t *testing.T) {
 			require.Zero(t, took)
 		}
 	})
+}
+
+// A distantConn delays each request, so that a handshake takes several times the latency.
+type distantConn struct {
+	net.Conn
+	latency time.Duration
+}
+
+func (c distantConn) Write(p []byte) (int, error) {
+	time.Sleep(c.latency)
+	return c.Conn.Write(p)
+}
+
+func distant(latency time.Duration) func(*redis.Options) {
+	return func(o *redis.Options) {
+		dial := o.Dialer
+		o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(latency)
+			conn, err := dial(ctx, network, addr)
+			return distantConn{conn, latency}, err
+		}
+	}
+}
+
+// The Timeout covers a command, but not a command with a handshake.
+func TestProbeGetsThroughAHandshake(t *testing.T) {
+	t.Parallel()
+	for _, ms := range []time.Duration{20, 50, 150, 300} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			latency := ms * time.Millisecond
+			take(t, must(t)(ratelimit.NewTokenBucket(client(t, s), "x", perDay(1000), nil)), "u", 1) // loads the script
+			l := must(t)(ratelimit.NewTokenBucket(s.Client(t, obeys, distant(latency)), "x", perDay(1000), &ratelimit.Options{Timeout: latency * 5 / 3}))
+			for range 3 {
+				require.Error(t, second(l.Allow(ctx, "u")), "at %v", latency)
+			}
+			time.Sleep(time.Second + 10*latency)
+			for range 10 {
+				require.NoError(t, second(l.Allow(ctx, "u")), "at %v", latency)
+			}
+			time.Sleep(time.Minute) // until the probes have ended
+		})
+	}
+}
+
+// A reply is an error reply of Redis.
+type reply string
+
+func (r reply) Error() string { return string(r) }
+func (reply) RedisError()     {}
+
+// The probe would ask for the same key, so the breaker would never close again.
+func TestFinalRepliesOfADistantServerDoNotStopOthers(t *testing.T) {
+	t.Parallel()
+	onFaulty(t, func(t *testing.T, c *faulty) {
+		l := must(t)(ratelimit.NewTokenBucket(c, "x", perDay(5), nil))
+		c.set(func(context.Context) error {
+			time.Sleep(150 * time.Millisecond)
+			return reply("NOPERM no permissions to access a key")
+		})
+		for range 10 {
+			require.NotContains(t, second(l.Allow(ctx, "u")).Error(), "not asked")
+		}
+	})
+}
+
+// A replica is a client of a server that refuses writes while refusal is set. It takes every command for
+// a write, except the one that reads a block.
+type replica struct {
+	*faulty
+	refusal atomic.Pointer[reply]
+	peeking atomic.Bool // The limiter only reads, so scripts succeed.
+}
+
+func (c *replica) Process(ctx context.Context, cmd redis.Cmder) error {
+	isScript := cmd.Name() == "eval" || cmd.Name() == "evalsha"
+	readsBlock := isScript && len(cmd.Args()) == 4 && strings.Contains(cmd.Args()[3].(string), "block")
+	reads := cmd.Name() != "pexpire" && (c.peeking.Load() || readsBlock)
+	if refusal := c.refusal.Load(); refusal != nil && !reads && c.fault.Load() == nil {
+		return *refusal
+	}
+	return c.faulty.Process(ctx, cmd)
+}
+
+func TestBreakerOpensOnlyForWrites(t *testing.T) {
+	t.Parallel()
+	for _, refusal := range []reply{"READONLY You can't write against a read only replica.", "NOREPLICAS Not enough good replicas to write."} {
+		virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+			c := &replica{faulty: &faulty{Client: s.Client(t, obeys)}}
+			l := must(t)(build(c, "x", perDay(2), &ratelimit.Options{Timeout: time.Second, BlockFor: time.Hour, OnFailure: ratelimit.FailOpen}))
+			take(t, l, "u", 1)
+			take(t, l, "blocked", 3)
+			onlyReads := func() {
+				t.Helper()
+				began := time.Now()
+				require.Equal(t, ratelimit.FromFailurePolicy, take(t, l, "u", 1).Source)
+				require.Equal(t, began, time.Now(), "at once")
+				c.peeking.Store(true)
+				defer c.peeking.Store(false)
+				require.False(t, take(t, l, "blocked", 1).Allowed)
+				r := peek(t, l, "u")
+				require.Equal(t, ratelimit.FromRedis, r.Source)
+				require.Equal(t, 1, r.Remaining)
+			}
+			c.refusal.Store(&refusal)
+			take(t, l, "u", 1)
+			onlyReads()
+
+			c.set(c.replyTime(never))
+			for i := range 5 {
+				took, _ := takes(ctx, l, "u")
+				require.Equal(t, i < 3, took > 0, "a replica that hangs opens the breaker for reads too")
+			}
+			c.heal()
+			time.Sleep(3 * time.Second)
+			onlyReads()
+
+			c.refusal.Store(nil)
+			time.Sleep(time.Second)
+			require.Equal(t, ratelimit.FromRedis, take(t, l, "u", 1).Source)
+			time.Sleep(time.Minute) // until the probes have ended
+		})
+	}
 }
