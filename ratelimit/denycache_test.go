@@ -201,3 +201,36 @@ func TestDenyCacheSharesNoRules(t *testing.T) {
 	take(t, l, "u", 1).Rules[0].Name = "mine"
 	require.Equal(t, "a", take(t, l, "u", 1).Rules[0].Name)
 }
+
+func TestDenyCacheHoldsAsManyKeysAsItsSize(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{1, 10, 100} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			l := must(t)(ratelimit.NewTokenBucket(client(t, s), "x", perDay(1), &ratelimit.Options{DenyCache: size}))
+			for _, want := range []ratelimit.Source{ratelimit.FromRedis, ratelimit.FromDenyCache} {
+				for key := range size {
+					require.Equal(t, want, take(t, l, fmt.Sprint(key), 2).Source, "key %d of %d", key, size)
+				}
+			}
+			take(t, l, "newest", 2)
+			require.Equal(t, ratelimit.FromDenyCache, take(t, l, "newest", 2).Source)
+			require.Equal(t, size, ratelimit.Remembered(l))
+		})
+	}
+}
+
+func TestDenyCacheEvictsExpiredDenialsFirst(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		const size = 6
+		l := must(t)(ratelimit.NewTokenBucket(client(t, s), "x", ratelimit.PerMinute(1), &ratelimit.Options{DenyCache: size}))
+		for _, group := range []string{"old", "new"} {
+			time.Sleep(time.Hour)
+			for _, want := range []ratelimit.Source{ratelimit.FromRedis, ratelimit.FromRedis, ratelimit.FromDenyCache} {
+				for key := range size {
+					require.Equal(t, want, take(t, l, fmt.Sprint(group, key), 1).Source)
+				}
+			}
+		}
+	})
+}
