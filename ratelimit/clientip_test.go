@@ -41,6 +41,12 @@ func TestHeaderIP(t *testing.T) {
 		{"x-real-ip", []string{"192.0.2.66", "192.0.2.1, 10.0.0.2"}, visitor},
 		{"CF-Connecting-IP", []string{"2001:db8::7"}, visitor6},
 		{"CF-Connecting-IP", []string{"::ffff:192.0.2.1"}, visitor},
+		{"CloudFront-Viewer-Address", []string{"192.0.2.1:46532"}, visitor},
+		{"CloudFront-Viewer-Address", []string{"192.0.2.1"}, visitor},
+		{"CloudFront-Viewer-Address", []string{"2001:db8:0:0:a3:b4:c5:d6:46532"}, visitor6},
+		{"cloudfront-viewer-address", []string{"2001:db8::1:2:3:4:443"}, visitor6}, // With the port, it reads as another network.
+		{"CloudFront-Viewer-Address", []string{"[2001:db8::7]:443"}, visitor6},
+		{"CloudFront-Viewer-Address", []string{"::ffff:192.0.2.1:443"}, visitor},
 		{"Forwarded", []string{"for=192.0.2.1;proto=https;by=192.0.2.66"}, visitor},
 		{"forwarded", []string{`proto=https; For="[2001:db8::17]:4711"`}, visitor6},
 		{"Forwarded", []string{`for="[2001:db8::17]:_port"`}, visitor6},

@@ -278,7 +278,8 @@ func TestBadArguments(t *testing.T) {
 			require.ErrorContains(t, err, "must be at least 1")
 		}
 		for want, limit := range map[string]ratelimit.Limit{
-			"Limit.Per is 0s": {}, "Limit.Per is -1s": {Events: 1, Per: -time.Second}, "Limit.Per is 1µs": {Events: 1, Per: time.Microsecond},
+			"the limit is unset": {}, "Limit.Per is 0s, must be": {Events: 1},
+			"Limit.Per is -1s": {Events: 1, Per: -time.Second}, "Limit.Per is 1µs": {Events: 1, Per: time.Microsecond},
 			"Limit.Per is 2562047h47m16.854775807s": {Events: 1, Per: 1<<63 - 1}, "Limit.Events is -1": ratelimit.PerMinute(-1),
 			"Limit.Events is 9007199254740992": ratelimit.PerHour(1 << 53), "Limit.Burst is -1": {Events: 1, Per: time.Second, Burst: -1},
 		} {

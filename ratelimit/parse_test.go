@@ -78,15 +78,19 @@ func TestParseLimitNamesTheCause(t *testing.T) {
 		"at most":             {"9007199254740992/s", "99999999999999999999/s", strings.Repeat("1", 2000)},
 		"events and a period": {"100", "100/", "/min", "100m", "many/s", "1e3/s", "unlimited burst 5"},
 		"unknown unit":        {"1/fortnight", "1/year", "100-X"},
-		"positive duration":   {"100/60", "1/-1s", "1/s 20", "1/s 2m", "1/s/s", "10/s, 100/min"},
-		"1ms to 100 years":    {"1/0s", "0/0s", "1/999us", "1/36501d", "1/36500d1s", "1/9999999w"},
-		"unknown time zone":   {"1/day Mars/Olympus", "1/day JST", "1/month 15", "1/day Asia//Tokyo", "1/day Asia"},
-		"offset":              {"1/day UTC+24", "1/day +09:60"},
-		"can follow only":     {"1/hour UTC", "1/24h Asia/Tokyo", "1/2 days UTC"},
-		"calendar limit":      {"1/day starting 04:00", "1/month burst 5"},
-		"1 to 31":             {"1/month starting 32", "1/month starting 0", "1/month starting 01/02/2026"},
-		"weekday":             {"1/week UTC starting 1", "1/week UTC starting S"},
-		"time of day":         {"1/day UTC starting 24:00", "1/month starting 1 noon"},
+		"positive duration":   {"100/60", "1/-1s", "1/s 20", "1/s 2m", "1/s/s"},
+		"list of limits": {
+			"10/s, 100/min", "200 per day;50 per hour", "10-S,100-M", "10 rps | 100 rpm", "5 a second and 100 a minute",
+			"10/s burst 20, 1k/5m", "1/day UTC 5/min",
+		},
+		"1ms to 100 years":  {"1/0s", "0/0s", "1/999us", "1/36501d", "1/36500d1s", "1/9999999w"},
+		"unknown time zone": {"1/day Mars/Olympus", "1/day JST", "1/month 15", "1/day Asia//Tokyo", "1/day Asia"},
+		"offset":            {"1/day UTC+24", "1/day +09:60"},
+		"can follow only":   {"1/hour UTC", "1/24h Asia/Tokyo", "1/2 days UTC"},
+		"calendar limit":    {"1/day starting 04:00", "1/month burst 5"},
+		"1 to 31":           {"1/month starting 32", "1/month starting 0", "1/month starting 01/02/2026"},
+		"weekday":           {"1/week UTC starting 1", "1/week UTC starting S"},
+		"time of day":       {"1/day UTC starting 24:00", "1/month starting 1 noon", "1/day UTC starting 4 pm"},
 	} {
 		for _, text := range texts {
 			limit, err := ratelimit.ParseLimit(text)
@@ -219,7 +223,7 @@ func TestSpecInJSON(t *testing.T) {
 		require.Equal(t, want, spec.Limit)
 	}
 	for data, cause := range map[string]string{
-		`100`: "must be a string", `""`: "empty", `"1,5/s"`: "ambiguous", `{"Rate":5,"Per":1000000000}`: "unknown field",
+		`["10/s", "100/min"]`: "list of limits", `100`: "must be a string", `""`: "empty", `"1,5/s"`: "ambiguous", `{"Rate":5,"Per":1000000000}`: "unknown field",
 		`{"Events":5,"Per":60}`: "Limit.Per", `{"Events":5,"Per":1000000000,"Schedule":"year UTC"}`: "Limit.Schedule",
 	} {
 		spec := ratelimit.Spec{Limit: before}
