@@ -1,16 +1,20 @@
 package ratelimit
 
 import (
+	"cmp"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redispatterns/redispatterns/ratelimit/internal/meter"
 )
 
 // This file follows draft-ietf-httpapi-ratelimit-headers-12. Its fields are lists with an item for
 // each limit. In RateLimit-Policy, q events are allowed in w seconds. In RateLimit, a events are
-// available, and more become available after w seconds:
+// available for the next w seconds. Both fields may omit w:
 //
 //	RateLimit-Policy: "api/burst";q=20;w=2, "api/day";q=10000;w=86400
 //	RateLimit: "api/burst";a=0;w=1, "api/day";a=812;w=43170
@@ -18,8 +22,14 @@ import (
 // Until draft 11 the parameters of RateLimit were called r and t. LegacyHeaders sends those
 // first, because some clients parse them by position.
 
+// The names are in the canonical form of net/http, which saves converting them for each request.
+const (
+	policyField = "Ratelimit-Policy"
+	limitField  = "Ratelimit"
+)
+
 // setHeaders sets the rate-limit headers. If several limiters decide about a request, each adds
-// to the fields.
+// to the fields, but a name occurs only once.
 func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 	if !r.Allowed && r.RetryAfter != Never {
 		h.Set("Retry-After", decimal(seconds(r.RetryAfter)))
@@ -40,11 +50,17 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 		if rule.window >= time.Second {
 			policy += ";w=" + decimal(seconds(rule.window))
 		}
-		limit := name
+		limit, more := name, secondsToMore(r, rule)
 		if o.LegacyHeaders {
-			limit = withQuota(limit, ";r=", ";t=", r, rule)
+			limit = withQuota(limit, ";r=", rule.Remaining, ";t=", more)
 		}
-		policies, limits = append(policies, policy), append(limits, withQuota(limit, ";a=", ";w=", r, rule))
+		if understates(rule, l.rules[i].Algorithm == meter.TokenBucket) {
+			more = 0
+		}
+		limit = withQuota(limit, ";a=", rule.Remaining, ";w=", more)
+		if !mergeItem(h, name, policy, limit, rule.RetryAfter > 0) {
+			policies, limits = append(policies, policy), append(limits, limit)
+		}
 		if tightest == nil || rule.RetryAfter > tightest.RetryAfter ||
 			(rule.RetryAfter == tightest.RetryAfter && rule.Remaining < tightest.Remaining) {
 			tightest = rule
@@ -53,22 +69,102 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 	if tightest == nil {
 		return
 	}
-	h.Add("RateLimit-Policy", strings.Join(policies, ", "))
-	h.Add("RateLimit", strings.Join(limits, ", "))
+	if len(limits) > 0 {
+		h.Add(policyField, strings.Join(policies, ", "))
+		h.Add(limitField, strings.Join(limits, ", "))
+	}
 	if o.LegacyHeaders || o.ResetAsEpoch {
 		setXRateLimit(h, r, tightest, o.ResetAsEpoch)
 	}
 }
 
-// withQuota appends two parameters to an item of RateLimit: what remains of a rule of r, and
-// when more is available.
-func withQuota(item, remainingParam, timeParam string, r Result, rule *RuleResult) string {
-	item += remainingParam + decimal(int64(rule.Remaining))
-	// Clients should not come back later than Retry-After because of a rule that did not deny them.
-	if rule.more > 0 && (r.Allowed || rule.more <= r.RetryAfter) && r.RetryAfter != Never {
-		item += timeParam + decimal(seconds(rule.more))
+// secondsToMore returns when more of a rule of r is available, or 0 if clients should not be told.
+// They should not come back later than Retry-After because of a rule that did not deny them.
+func secondsToMore(r Result, rule *RuleResult) int64 {
+	if r.RetryAfter == Never || (!r.Allowed && rule.more > r.RetryAfter) {
+		return 0
+	}
+	return seconds(rule.more)
+}
+
+// understates reports whether w, rounded up to a second, would hold clients below the rule's rate.
+// A bucket of 100 a second with a burst of 10 has 9 tokens left, but allows 109 in the next second.
+func understates(rule *RuleResult, isBucket bool) bool {
+	if rule.more >= time.Second {
+		return false
+	}
+	refillPerSecond := float64(rule.Limit) / rule.window.Seconds()
+	return rule.window < time.Second || (isBucket && refillPerSecond > float64(rule.Remaining+1))
+}
+
+// withQuota appends two parameters to an item of RateLimit: what remains, and for how many seconds,
+// unless that is 0.
+func withQuota(item, remainingParam string, remaining int, timeParam string, seconds int64) string {
+	item += remainingParam + decimal(int64(remaining))
+	if seconds > 0 {
+		item += timeParam + decimal(seconds)
 	}
 	return item
+}
+
+// mergeItem reports whether an outer middleware has sent an item of the name. If so, it keeps the
+// tighter of the two in both fields, because the draft allows each name only once.
+func mergeItem(h http.Header, name, policy, limit string, denies bool) bool {
+	outer, replaceLimit := findItem(h[limitField], name)
+	if outer == "" {
+		return false
+	}
+	if denies || isTighter(limit[len(name):], outer[len(name):]) {
+		replaceLimit(limit)
+		if outer, replacePolicy := findItem(h[policyField], name); outer != "" {
+			replacePolicy(policy)
+		}
+	}
+	return true
+}
+
+// isTighter compares the parameters of two items: less is available, or as much for longer.
+func isTighter(params, other string) bool {
+	return cmp.Or(param(other, ";a=")-param(params, ";a="), param(params, ";w=")-param(other, ";w=")) > 0
+}
+
+// param returns the number that follows a prefix in the parameters of an item, or 0.
+func param(params, prefix string) int64 {
+	_, rest, _ := strings.Cut(params, prefix)
+	digits, _, _ := strings.Cut(rest, ";")
+	n, _ := strconv.ParseInt(digits, 10, 64)
+	return n
+}
+
+// findItem returns the item with a quoted name in the lines of a field, or "", and a function that
+// replaces it there.
+func findItem(lines []string, name string) (item string, replace func(string)) {
+	for i, line := range lines {
+		items := splitList(line)
+		if j := slices.IndexFunc(items, func(item string) bool { return strings.HasPrefix(item, name) }); j >= 0 {
+			return items[j], func(item string) {
+				items[j] = item
+				lines[i] = strings.Join(items, ", ")
+			}
+		}
+	}
+	return "", nil
+}
+
+// splitList returns the items of a List of RFC 9651. Commas within Strings separate nothing.
+func splitList(line string) (items []string) {
+	start, inString := 0, false
+	for i := 0; i < len(line); i++ {
+		switch c := line[i]; {
+		case c == '\\' && inString:
+			i++
+		case c == '"':
+			inString = !inString
+		case c == ',' && !inString:
+			items, start = append(items, strings.TrimSpace(line[start:i])), i+1
+		}
+	}
+	return append(items, strings.TrimSpace(line[start:]))
 }
 
 // setXRateLimit sets the X-RateLimit headers, unless another limiter has set tighter ones.

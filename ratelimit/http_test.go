@@ -82,31 +82,6 @@ func TestMiddleware(t *testing.T) {
 	})
 }
 
-// w of RateLimit tells when more becomes available, which is neither RetryAfter nor ResetAfter.
-func TestHeadersOfEachAlgorithm(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string][]string{
-		"fixed window":    {`"x";a=5;w=40`, `"x";a=4;w=40`, `"x";a=0;w=40`},
-		"sliding window":  {`"x";a=5;w=60`, `"x";a=4;w=40`, `"x";a=0;w=40`},
-		"sliding counter": {`"x";a=5;w=41`, `"x";a=4;w=41`, `"x";a=0;w=41`},
-		"token bucket":    {`"x";a=5;w=10`, `"x";a=5;w=10`, `"x";a=0;w=10`},
-	} {
-		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-			l := must(t)(algorithms[name](client(t, s), "x", ratelimit.PerMinute(6), nil))
-			h := l.Middleware(user, nil)(hello)
-			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
-			require.Equal(t, want[0][:9], get(h, "u").Header.Get("RateLimit")[:9], name)
-			time.Sleep(20 * time.Second)
-			require.Equal(t, want[1], get(h, "u").Header.Get("RateLimit"), name)
-			for get(h, "u").StatusCode == 200 {
-			}
-			r := get(h, "u")
-			require.Equal(t, want[2], r.Header.Get("RateLimit"), name)
-			require.NotEmpty(t, r.Header.Get("Retry-After"))
-		})
-	}
-}
-
 func TestMiddlewareOfSeveralRulesAndLimiters(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
@@ -130,7 +105,7 @@ func TestMiddlewareOfSeveralRulesAndLimiters(t *testing.T) {
 		r := get(h, "u")
 		require.Equal(t, map[string][]string{
 			"RateLimit-Policy":  {`"other";q=100;w=60`, `"api/burst";q=3;w=18, "api/day";q=1000;w=86400, "api/tick";q=50`},
-			"RateLimit":         {`"other";r=99;t=60;a=99;w=60`, `"api/burst";r=2;t=6;a=2;w=6, "api/day";r=999;t=50400;a=999;w=50400, "api/tick";r=49;t=1;a=49;w=1`},
+			"RateLimit":         {`"other";r=99;t=60;a=99;w=60`, `"api/burst";r=2;t=6;a=2;w=6, "api/day";r=999;t=50400;a=999;w=50400, "api/tick";r=49;t=1;a=49`},
 			"X-RateLimit-Limit": {"3"}, "X-RateLimit-Remaining": {"2"}, "X-RateLimit-Reset": {"6"}, // all three of the tightest
 		}, fields(r))
 		require.Equal(t, 2, seen.Remaining)
@@ -141,7 +116,7 @@ func TestMiddlewareOfSeveralRulesAndLimiters(t *testing.T) {
 		get(h, "u")
 		r = get(h, "u")
 		require.Equal(t, 429, r.StatusCode)
-		require.Equal(t, `"api/burst";r=0;t=6;a=0;w=6, "api/day";r=997;a=997, "api/tick";r=47;t=1;a=47;w=1`, r.Header.Values("RateLimit")[1])
+		require.Equal(t, `"api/burst";r=0;t=6;a=0;w=6, "api/day";r=997;a=997, "api/tick";r=47;t=1;a=47`, r.Header.Values("RateLimit")[1])
 		require.Equal(t, []string{"6"}, r.Header.Values("Retry-After"))
 		require.Equal(t, []string{"18"}, r.Header.Values("X-RateLimit-Reset"))
 		require.Contains(t, redistest.Body(t, r), `"violated-policies":["api/burst"]`)
@@ -352,7 +327,7 @@ func TestDryRun(t *testing.T) {
 		for range 2 {
 			require.ErrorContains(t, pass("u").Err, "OOM")
 		}
-		require.Len(t, log.Lines(), i+1)
+		require.Len(t, log.Lines(), 2*i+1, "each dry run logs once, and so does each policy that decides")
 	}
 }
 

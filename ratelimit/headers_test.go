@@ -1,0 +1,109 @@
+package ratelimit_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/ratelimit"
+)
+
+// w of RateLimit tells when more becomes available, which is neither RetryAfter nor ResetAfter.
+func TestHeadersOfEachAlgorithm(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string][]string{
+		"fixed window":    {`"x";a=5;w=40`, `"x";a=4;w=40`, `"x";a=0;w=40`},
+		"sliding window":  {`"x";a=5;w=60`, `"x";a=4;w=40`, `"x";a=0;w=40`},
+		"sliding counter": {`"x";a=5;w=41`, `"x";a=4;w=41`, `"x";a=0;w=41`},
+		"token bucket":    {`"x";a=5;w=10`, `"x";a=5;w=10`, `"x";a=0;w=10`},
+	} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			l := must(t)(algorithms[name](client(t, s), "x", ratelimit.PerMinute(6), nil))
+			h := l.Middleware(user, nil)(hello)
+			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
+			require.Equal(t, want[0][:9], get(h, "u").Header.Get("RateLimit")[:9], name)
+			time.Sleep(20 * time.Second)
+			require.Equal(t, want[1], get(h, "u").Header.Get("RateLimit"), name)
+			for get(h, "u").StatusCode == 200 {
+			}
+			r := get(h, "u")
+			require.Equal(t, want[2], r.Header.Get("RateLimit"), name)
+			require.NotEmpty(t, r.Header.Get("Retry-After"))
+		})
+	}
+}
+
+func TestHeadersOmitAWindowThatUnderstatesTheRate(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		for _, test := range []struct {
+			algorithm string
+			limit     ratelimit.Limit
+			cost      int
+			want      string
+		}{
+			{"token bucket", withBurst(ratelimit.PerSecond(100), 10), 1, `"x";a=9`},
+			{"token bucket", withBurst(ratelimit.PerSecond(100), 200), 191, `"x";a=9`},
+			{"token bucket", withBurst(ratelimit.PerSecond(100), 200), 1, `"x";a=199;w=1`},
+			{"token bucket", ratelimit.PerSecond(10), 1, `"x";a=9;w=1`},
+			{"token bucket", withBurst(ratelimit.PerSecond(1), 10), 10, `"x";a=0;w=1`},
+			{"rule of bucket", withBurst(ratelimit.PerSecond(100), 10), 1, `"x/a";a=9`},
+			{"fixed window", ratelimit.Limit{Events: 10, Per: 100 * time.Millisecond}, 1, `"x";a=9`},
+			{"fixed window", ratelimit.PerSecond(100), 91, `"x";a=9;w=1`},
+		} {
+			l := must(t)(algorithms[test.algorithm](client(t, s), "x", test.limit, nil))
+			h := l.Middleware(user, &ratelimit.MiddlewareOptions{Cost: func(*http.Request) int { return test.cost }})(hello)
+			require.Equal(t, test.want, get(h, redistest.ID()).Header.Get("RateLimit"), "%v", test)
+		}
+
+		fast := must(t)(ratelimit.NewTokenBucket(client(t, s), "x", withBurst(ratelimit.PerSecond(100), 1), &ratelimit.Options{BlockFor: time.Minute}))
+		h := fast.Middleware(user, nil)(hello)
+		get(h, "u")
+		require.Equal(t, `"x";a=0;w=60`, get(h, "u").Header.Get("RateLimit"), "a block lasts whole seconds")
+	})
+}
+
+func TestStackedMiddlewareOfOneNameSendsTheTighterItem(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		const name, item = `a", "b;a=0`, `"a\", \"b;a=0"` // The name looks like a list.
+		l := must(t)(ratelimit.NewSlidingWindow(client(t, s), name, ratelimit.PerHour(100), nil))
+		of := func(limit ratelimit.Limit, cost int) func(http.Handler) http.Handler {
+			return l.WithLimit(limit).Middleware(user, &ratelimit.MiddlewareOptions{Cost: func(*http.Request) int { return cost }})
+		}
+		hour, minute, day := of(ratelimit.PerHour(100), 1), of(ratelimit.PerMinute(5), 1), of(perDay(5), 1)
+		for _, test := range []struct {
+			handler       http.Handler
+			policy, limit string
+		}{
+			{hour(minute(hello)), ";q=5;w=60", ";a=4;w=60"},
+			{minute(hour(hello)), ";q=5;w=60", ";a=4;w=60"},
+			{minute(day(hello)), ";q=5;w=86400", ";a=4;w=86400"},
+			{day(hour(minute(hello))), ";q=5;w=86400", ";a=4;w=86400"},
+			{minute(of(ratelimit.PerHour(100), 101)(hello)), ";q=100;w=3600", ";a=100"}, // The one that denies is tighter.
+		} {
+			require.Equal(t, map[string][]string{"RateLimit-Policy": {item + test.policy}, "RateLimit": {item + test.limit}},
+				fields(get(test.handler, redistest.ID())))
+		}
+	})
+}
+
+func TestStackedRulesShareOnlyTheirCommonNames(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		stack := func(prefix string, rules ...ratelimit.Rule) func(http.Handler) http.Handler {
+			return must(t)(ratelimit.NewRules(client(t, s), "x", rules, &ratelimit.Options{Prefix: prefix})).Middleware(user, nil)
+		}
+		rule := func(name string, events int) ratelimit.Rule {
+			return ratelimit.Rule{Name: name, Limit: ratelimit.PerMinute(events), Algorithm: ratelimit.FixedWindow}
+		}
+		h := stack("outer:", rule("ab", 9), rule("a", 9))(stack("inner:", rule("a", 3), rule("c", 7))(hello))
+		require.Equal(t, map[string][]string{
+			"RateLimit-Policy": {`"x/ab";q=9;w=60, "x/a";q=3;w=60`, `"x/c";q=7;w=60`},
+			"RateLimit":        {`"x/ab";a=8;w=60, "x/a";a=2;w=60`, `"x/c";a=6;w=60`},
+		}, fields(get(h, "u")))
+	})
+}
