@@ -20,7 +20,7 @@
 // event. Use it for small limits that must hold, such as login attempts.
 //
 // [NewSlidingCounter] approximates a sliding window in constant memory. Use it for large
-// limits.
+// limits. With the worst timing, it too allows nearly twice the limit in one period.
 //
 // [NewTokenBucket] allows bursts and then a steady rate. It uses GCRA, the generic cell rate
 // algorithm, which stores the time at which the bucket will be full.

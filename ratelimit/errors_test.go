@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,10 +81,12 @@ func TestFailurePolicyIsLogged(t *testing.T) {
 				}
 			}
 			lines := log.Lines()
-			require.Len(t, lines, 2, name)
-			require.Regexp(t, "WARN.*limiter=x policy=FailOpen .*OOM", lines[0])
-			require.NotContains(t, lines[0], "secret")
-			require.Contains(t, lines[1], "Redis is back")
+			require.Len(t, lines, 4, "%s: two without an observer, and two with one", name)
+			for pair := range slices.Chunk(lines, 2) {
+				require.Regexp(t, "WARN.*limiter=x policy=FailOpen .*OOM", pair[0])
+				require.NotContains(t, pair[0], "secret")
+				require.Contains(t, pair[1], "Redis is back")
+			}
 		})
 	}
 }

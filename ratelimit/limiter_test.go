@@ -1,9 +1,14 @@
 package ratelimit_test
 
 import (
+	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
+	"unsafe"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 
@@ -122,4 +127,39 @@ func TestReset(t *testing.T) {
 		require.Empty(t, c.Keys(ctx, "*"+key+"*").Val())
 		require.Equal(t, 1, take(t, l, key, 1).Remaining)
 	})
+}
+
+// A key from FormValue is a slice of the request body, and would keep all of it alive.
+func TestLimiterKeepsOnlyACopyOfTheKey(t *testing.T) {
+	t.Parallel()
+	for name, use := range map[string]func(t *testing.T, s *redistest.Server, l *ratelimit.Limiter, key string){
+		"deny cache and known blocks": func(t *testing.T, _ *redistest.Server, l *ratelimit.Limiter, key string) {
+			require.False(t, take(t, l, key, 2).Allowed)
+			require.Equal(t, 1, ratelimit.Remembered(l))
+		},
+		"local counts": func(t *testing.T, s *redistest.Server, l *ratelimit.Limiter, key string) {
+			s.Mini.SetError("OOM no memory")
+			require.Equal(t, ratelimit.FromFailurePolicy, take(t, l, key, 1).Source)
+		},
+		"line of waiters": func(t *testing.T, _ *redistest.Server, l *ratelimit.Limiter, key string) {
+			take(t, l, key, 1)
+			require.NoError(t, second(l.Wait(ctx, key)))
+			require.Equal(t, 1, ratelimit.Lines(l))
+		},
+	} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			l := must(t)(ratelimit.NewTokenBucket(client(t, s), "x", ratelimit.PerMinute(1), &ratelimit.Options{
+				DenyCache: 10, BlockFor: time.Hour, OnFailure: ratelimit.FailLocal,
+			}))
+			body := func() weak.Pointer[byte] {
+				body := "alice&text=" + strings.Repeat("x", 10_000)
+				use(t, s, l, body[:5])
+				return weak.Make(unsafe.StringData(body))
+			}()
+			runtime.GC()
+			runtime.GC()
+			require.Nil(t, body.Value(), name)
+			runtime.KeepAlive(l)
+		})
+	}
 }

@@ -81,29 +81,6 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	}
 }
 
-func TestWaitWhenRedisFails(t *testing.T) {
-	t.Parallel()
-	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
-		s.Mini.SetError("ERR broken")
-		wait := func(policy ratelimit.FailurePolicy) (ratelimit.Result, error) {
-			l := must(t)(build(client(t, s), "x", ratelimit.PerHour(4), &ratelimit.Options{OnFailure: policy}))
-			return l.Wait(ctx, "u")
-		}
-		began := time.Now()
-		for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailClosed} {
-			_, err := wait(policy)
-			require.ErrorContains(t, err, "broken")
-			require.NotErrorIs(t, err, ratelimit.ErrLimited)
-		}
-		for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailOpen, ratelimit.FailLocal} {
-			r, err := wait(policy)
-			require.NoError(t, err)
-			require.True(t, r.Allowed)
-		}
-		require.Equal(t, began, time.Now(), "at once")
-	})
-}
-
 func TestWaitEndsAtOnceIfItIsInVain(t *testing.T) {
 	t.Parallel()
 	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
@@ -277,29 +254,6 @@ func TestWaitNoticesAReset(t *testing.T) {
 	})
 }
 
-// An outage during a long wait does not end it.
-func TestLongWaitSurvivesAnOutage(t *testing.T) {
-	t.Parallel()
-	for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailOpen, ratelimit.FailLocal} {
-		onFaulty(t, func(t *testing.T, c *faulty) {
-			l := must(t)(ratelimit.NewFixedWindow(c, "x", ratelimit.PerHour(5), &ratelimit.Options{OnFailure: policy}))
-			take(t, l, "u", 5)
-			hour := time.Now().Truncate(time.Hour).Add(time.Hour)
-			done := make(chan error)
-			go func() {
-				_, err := l.Wait(ctx, "u")
-				done <- err
-			}()
-			redistest.Sleep(10 * time.Second)
-			c.set(refuses)
-			redistest.Sleep(2 * time.Minute)
-			c.heal()
-			require.NoError(t, <-done)
-			require.WithinDuration(t, hour, time.Now(), 100*time.Millisecond)
-		})
-	}
-}
-
 // Callers that wait for the next hour are all allowed when it begins, also if Redis is far away.
 func TestWaitForTheNextHour(t *testing.T) {
 	t.Parallel()
@@ -322,21 +276,18 @@ func TestWaitForTheNextHour(t *testing.T) {
 	})
 }
 
-// An outage is an error also for those who come after a caller that waits long.
-func TestWaitWithFailClosedBehindAQueue(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		l := must(t)(ratelimit.NewTokenBucket(client(t, s), "x", ratelimit.PerHour(1), &ratelimit.Options{OnFailure: ratelimit.FailClosed}))
-		take(t, l, "u", 1)
-		long, cancel := context.WithCancel(ctx)
-		done := make(chan error)
-		go func() { done <- second(l.Wait(long, "u")) }()
-		redistest.Sleep(time.Second)
-		s.Mini.SetError("ERR broken")
-		soon, stop := context.WithTimeout(ctx, 500*time.Millisecond)
-		defer stop()
-		require.ErrorContains(t, second(l.Wait(soon, "u")), "broken")
-		cancel()
-		require.ErrorIs(t, <-done, context.Canceled)
+func TestResetFreesTheQueue(t *testing.T) {
+	withPlans(t, func(t *testing.T, l *ratelimit.Limiter, p *plan) {
+		for key, limit := range map[string]ratelimit.Limit{"within the horizon": ratelimit.PerMinute(3), "beyond it": perDay(3)} {
+			p.set(limit)
+			take(t, l, key, 3)
+			time.Sleep(time.Second)
+			earlier, began := []*waitCall{startWait(l, key, 1), startWait(l, key, 1)}, time.Now()
+			_ = l.Reset(ctx, key) // It fails while Redis is down, but FailLocal forgets the key all the same.
+			require.Equal(t, began, startWait(l, key, 1).served(t), key)
+			for _, w := range earlier {
+				w.served(t)
+			}
+		}
 	})
 }

@@ -1,0 +1,208 @@
+package ratelimit_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/ratelimit"
+)
+
+// outages are the ways in which a faulty client can fail.
+var outages = map[string]func(c *faulty) func(context.Context) error{
+	"stall":         func(c *faulty) func(context.Context) error { return c.replyTime(never) },
+	"disconnection": func(*faulty) func(context.Context) error { return refuses },
+	"LOADING": func(*faulty) func(context.Context) error {
+		return func(context.Context) error { return reply("LOADING Redis is loading the dataset in memory") }
+	},
+}
+
+// queued returns a limiter of 5 events a second, and n callers that have been waiting for 1.5 seconds.
+func queued(t *testing.T, s *redistest.Server, build constructor, n int, opts ratelimit.Options) (*ratelimit.Limiter, *faulty, []*waitCall) {
+	c := &faulty{Client: s.Client(t, obeys)}
+	t.Cleanup(func() { // until the probes have ended
+		c.heal()
+		redistest.Sleep(time.Minute)
+	})
+	opts.Timeout = 500 * time.Millisecond
+	l := must(t)(build(c, "x", ratelimit.PerSecond(5), &opts))
+	waits := startWaits(t, l, n)
+	redistest.Sleep(1500 * time.Millisecond)
+	return l, c, waits
+}
+
+func TestQueuedWaitersOutliveTenSeconds(t *testing.T) {
+	t.Parallel()
+	for name, policy := range map[string]ratelimit.FailurePolicy{
+		"stall": ratelimit.FailWithError, "disconnection": ratelimit.FailOpen, "LOADING": ratelimit.FailLocal,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+				const callers = 75 // A fixed window reserves 55 of them at once.
+				began := time.Now()
+				_, c, waits := queued(t, s, build, callers, ratelimit.Options{OnFailure: policy})
+				c.set(outages[name](c))
+				time.Sleep(10 * time.Second)
+				c.heal()
+				var times []time.Time
+				for _, w := range waits {
+					times = append(times, w.served(t))
+				}
+				require.True(t, slices.IsSortedFunc(times, time.Time.Compare), "in order")
+				for i := 10; i < callers; i++ {
+					require.GreaterOrEqual(t, times[i].Sub(times[i-10]), time.Second, "at most twice the limit in a second")
+				}
+				require.Less(t, times[callers-1].Sub(began), (callers/5+10+3)*time.Second)
+			})
+		})
+	}
+}
+
+func TestPolicyDecidesForWaitersInALongOutage(t *testing.T) {
+	t.Parallel()
+	for policy, want := range map[ratelimit.FailurePolicy]error{
+		ratelimit.FailWithError: ratelimit.ErrUnavailable, ratelimit.FailClosed: ratelimit.ErrUnavailable,
+		ratelimit.FailOpen: nil, ratelimit.FailLocal: nil,
+	} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			_, c, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{OnFailure: policy})
+			c.set(refuses)
+			struck, last := time.Now(), waits[len(waits)-1]
+			<-last.done
+			require.ErrorIs(t, last.err, want)
+			require.WithinRange(t, last.at, struck.Add(10*time.Second), struck.Add(15*time.Second))
+		})
+	}
+}
+
+// The outage has used up the time, so ErrLimited would blame the limit for it.
+func TestPolicyDecidesForWaitersWhoseTimeIsUp(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailOpen} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			l, c, _ := queued(t, s, algorithms["token bucket"], 25, ratelimit.Options{OnFailure: policy})
+			soon, cancel := context.WithTimeout(ctx, 5*time.Second)
+			defer cancel()
+			time.AfterFunc(time.Millisecond, func() { c.set(c.replyTime(never)) })
+			r, err := l.Wait(soon, "u")
+			require.Error(t, soon.Err())
+			if policy == ratelimit.FailOpen {
+				require.NoError(t, err)
+				require.Equal(t, ratelimit.FromFailurePolicy, r.Source)
+				return
+			}
+			require.ErrorIs(t, err, ratelimit.ErrUnavailable)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotErrorIs(t, err, ratelimit.ErrLimited)
+			require.NotErrorIs(t, err, ratelimit.ErrNoReply, "the lost reply was another caller's")
+		})
+	}
+}
+
+func TestWaiterWhoseReplyWasLostSaysSo(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		_, c, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{})
+		c.set(c.replyTime(never))
+		unknown := 0
+		for _, w := range waits {
+			if <-w.done; errors.Is(w.err, ratelimit.ErrNoReply) {
+				unknown++
+			}
+		}
+		require.Equal(t, 1, unknown, "only the head of the line has sent a request")
+	})
+}
+
+func TestWaitersCanCancelInAnOutage(t *testing.T) {
+	log := redistest.CaptureLog(t)
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		_, c, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{Observe: func(context.Context, ratelimit.Event) {}})
+		c.set(refuses)
+		redistest.Sleep(5 * time.Second)
+		canceled := time.Now()
+		for _, w := range waits[:29] {
+			if err := w.cancel(); err != nil {
+				require.ErrorIs(t, err, context.Canceled)
+			}
+		}
+		require.Equal(t, canceled, time.Now())
+		c.heal()
+		require.WithinDuration(t, canceled, waits[29].served(t), time.Second)
+	})
+	lines := log.Lines()
+	require.Len(t, lines, 2)
+	require.Regexp(t, "WARN.*waiters keep their places.*limiter=x.*connection refused", lines[0])
+	require.Contains(t, lines[1], "Redis is back")
+}
+
+func TestWaitWhenRedisFails(t *testing.T) {
+	t.Parallel()
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		s.Mini.SetError("ERR broken")
+		wait := func(policy ratelimit.FailurePolicy) (ratelimit.Result, error) {
+			l := must(t)(build(client(t, s), "x", ratelimit.PerHour(4), &ratelimit.Options{OnFailure: policy}))
+			return l.Wait(ctx, "u")
+		}
+		began := time.Now()
+		for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailClosed} {
+			_, err := wait(policy)
+			require.ErrorContains(t, err, "broken")
+			require.NotErrorIs(t, err, ratelimit.ErrLimited)
+		}
+		for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailOpen, ratelimit.FailLocal} {
+			r, err := wait(policy)
+			require.NoError(t, err)
+			require.True(t, r.Allowed)
+		}
+		require.Equal(t, began, time.Now(), "at once")
+	})
+}
+
+// An outage during a long wait does not end it.
+func TestLongWaitSurvivesAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailOpen, ratelimit.FailLocal} {
+		onFaulty(t, func(t *testing.T, c *faulty) {
+			l := must(t)(ratelimit.NewFixedWindow(c, "x", ratelimit.PerHour(5), &ratelimit.Options{OnFailure: policy}))
+			take(t, l, "u", 5)
+			hour := time.Now().Truncate(time.Hour).Add(time.Hour)
+			done := make(chan error)
+			go func() {
+				_, err := l.Wait(ctx, "u")
+				done <- err
+			}()
+			redistest.Sleep(10 * time.Second)
+			c.set(refuses)
+			redistest.Sleep(2 * time.Minute)
+			c.heal()
+			require.NoError(t, <-done)
+			require.WithinDuration(t, hour, time.Now(), 100*time.Millisecond)
+		})
+	}
+}
+
+// An outage is an error also for those who come after a caller that waits long.
+func TestWaitWithFailClosedBehindAQueue(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		l := must(t)(ratelimit.NewTokenBucket(client(t, s), "x", ratelimit.PerHour(1), &ratelimit.Options{OnFailure: ratelimit.FailClosed}))
+		take(t, l, "u", 1)
+		long, cancel := context.WithCancel(ctx)
+		done := make(chan error)
+		go func() { done <- second(l.Wait(long, "u")) }()
+		redistest.Sleep(time.Second)
+		s.Mini.SetError("ERR broken")
+		soon, stop := context.WithTimeout(ctx, 500*time.Millisecond)
+		defer stop()
+		require.ErrorContains(t, second(l.Wait(soon, "u")), "broken")
+		cancel()
+		require.ErrorIs(t, <-done, context.Canceled)
+	})
+}
