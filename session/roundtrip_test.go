@@ -4,6 +4,7 @@ import (
 	"math/big"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +53,39 @@ type forgetful struct{ text string }
 func (f forgetful) MarshalText() ([]byte, error) { return []byte(f.text), nil }
 func (forgetful) UnmarshalText([]byte) error     { return nil }
 
+// commaList turns nil into one empty string.
+type commaList []string
+
+func (l commaList) MarshalText() ([]byte, error) { return []byte(strings.Join(l, ",")), nil }
+
+func (l *commaList) UnmarshalText(text []byte) error {
+	*l = strings.Split(string(text), ",")
+	return nil
+}
+
+// cached has a method of its own with the text of the embedded type, and so drops Label on purpose.
+type cached struct {
+	time.Time
+	Label string
+}
+
+func (c cached) MarshalText() ([]byte, error) { return c.Time.MarshalText() }
+
+// byPointer is like cached, with a pointer receiver and an embedded type that is not exported.
+type byPointer struct {
+	commaList
+	Label string
+}
+
+func (p *byPointer) MarshalText() ([]byte, error) { return p.commaList.MarshalText() }
+
+// accessToken has the shape of an oauth2.Token.
+type accessToken struct {
+	Access string    `json:"access_token"`
+	Expiry time.Time `json:"expiry,omitempty"`
+	raw    any
+}
+
 type node struct {
 	Next  *node
 	Cache int `json:"-"`
@@ -86,6 +120,25 @@ func TestValuesThatSurvive(t *testing.T) {
 	sess.Data.V = nullAddr{}
 	require.NoError(t, sess.Save(ctx))
 	require.Zero(t, load(t, store, sess.Token()).Data)
+}
+
+func TestOwnMethodsAreTrusted(t *testing.T) {
+	t.Parallel()
+	c, now := redistest.Mini(t).Client(t), time.Now().UTC()
+	require.Equal(t, commaList{""}, roundTrip(t, c, textField[commaList]{}).V)
+	require.Equal(t, commaList{"a", "b"}, roundTrip(t, c, textField[commaList]{commaList{"a,b"}}).V)
+	require.Equal(t, cached{Time: now}, roundTrip(t, c, textField[cached]{cached{now, "today"}}).V)
+	require.Equal(t, byPointer{commaList: commaList{"a"}}, roundTrip(t, c, textField[byPointer]{byPointer{commaList{"a"}, "one"}}).V)
+	require.ErrorContains(t, refusal(t, c, jsonField[cached]{cached{now, "today"}}), "cached.Label", "its MarshalJSON is promoted")
+}
+
+func TestJSONIgnoresUnexportedFieldsBesideExportedOnes(t *testing.T) {
+	t.Parallel()
+	c, now := redistest.Mini(t).Client(t), time.Now().UTC()
+	token := &accessToken{"abc", now, map[string]any{"scope": "email"}}
+	require.Equal(t, &accessToken{Access: "abc", Expiry: now}, roundTrip(t, c, jsonField[*accessToken]{token}).V)
+	byProvider := jsonField[map[string]accessToken]{map[string]accessToken{"github": *token}}
+	require.Equal(t, "abc", roundTrip(t, c, byProvider).V["github"].Access)
 }
 
 func TestValuesThatWouldBeLost(t *testing.T) {
