@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -13,6 +14,9 @@ import (
 const maxCookieAge = 400 * 24 * time.Hour
 
 // ManagerOptions configure a Manager. The zero value of each field selects its default.
+//
+// Two Managers on one site each need their own Cookie as well as their own [Options.Prefix].
+// Otherwise a login with one replaces the cookie of the other.
 type ManagerOptions struct {
 	Cookie      string        // its name; the default is "__Host-session", or "session" with Insecure, Domain or Path
 	Domain      string        // for subdomains; the default is only this host
@@ -112,9 +116,19 @@ func (m *Manager[T]) Cookie(sess *Session[T]) *http.Cookie {
 	c := m.cookie
 	c.Value = sess.Token()
 	if c.Value != "" && sess.own.hash[fieldRemember] != "" {
-		c.MaxAge = int(maxCookieAge.Seconds())
+		c.MaxAge = int(math.Ceil(cookieAge(sess.own.record).Seconds()))
 	}
 	return &c
+}
+
+// cookieAge returns how long browsers are to keep the cookie of a remembered session. Rotate sets the
+// cookie again, and must not carry it beyond a RememberLifetime that the application has chosen.
+func cookieAge(r record) time.Duration {
+	if r.lifetime >= maxCookieAge {
+		return maxCookieAge
+	}
+	age := max(r.now().Sub(r.created), 0)
+	return max(r.lifetime-age, time.Second)
 }
 
 func (m *Manager[T]) setCookie(w http.ResponseWriter, sess *Session[T]) {

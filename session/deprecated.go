@@ -117,9 +117,10 @@ func (m *Manager[T]) Logout(w http.ResponseWriter, r *http.Request) error { retu
 //
 // Deprecated: Use [Manager.EndOthers].
 func (m *Manager[T]) LogoutOthers(r *http.Request) (int, error) {
-	sess, err := m.Get(r.Context())
+	ctx := context.WithoutCancel(r.Context())
+	sess, err := m.Get(ctx)
 	if err != nil {
 		return 0, err
 	}
-	return m.store.DestroyAll(r.Context(), sess.own.owner.user, sess.ID)
+	return m.store.DestroyAll(ctx, sess.own.owner.user, sess.ID)
 }

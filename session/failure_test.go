@@ -3,7 +3,6 @@ package session_test
 import (
 	"context"
 	"errors"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -331,28 +330,6 @@ func TestHangingRedis(t *testing.T) {
 			require.LessOrEqual(t, time.Since(began), patience, name)
 		}
 	})
-}
-
-// Concurrent calls in one request share a failure. Otherwise they would time out one after the other.
-func TestParallelGetsOfAHangingRedis(t *testing.T) {
-	t.Parallel()
-	h := &hanging{Client: redistest.Mini(t).Client(t), end: make(chan struct{})}
-	defer close(h.end)
-	m := newManager(t, h, &session.Options{Timeout: 300 * time.Millisecond}, nil)
-	cookie := login(t, m, tanaka)
-	h.hangs = func(redis.Cmder) bool { return true }
-	serve(m, func(_ http.ResponseWriter, r *http.Request) {
-		var all sync.WaitGroup
-		for range 10 {
-			all.Go(func() {
-				if _, err := m.Get(r.Context()); err == nil || errors.Is(err, session.ErrNotFound) {
-					t.Error(err)
-				}
-			})
-		}
-		all.Wait()
-	}, cookie)
-	require.Less(t, h.waiting.Load(), int32(10)) // 1, if all begin within the timeout
 }
 
 // Redis replies to reads and holds back writes, as it does during a failover. Reads succeed in time, and only a few

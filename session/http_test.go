@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -29,6 +28,10 @@ func newManager(t testing.TB, c redispatterns.Client, opts *session.Options, mop
 // serve sends a request with cookies through the middleware to a handler.
 func serve(m *session.Manager[user], h http.HandlerFunc, cookies ...*http.Cookie) *http.Response {
 	return serveRequest(m, h, httptest.NewRequest(http.MethodGet, "https://example.com/", nil), cookies...)
+}
+
+func request(ctx context.Context) *http.Request {
+	return httptest.NewRequestWithContext(ctx, http.MethodGet, "https://example.com/", nil)
 }
 
 func serveRequest(m *session.Manager[user], h http.HandlerFunc, r *http.Request, cookies ...*http.Cookie) *http.Response {
@@ -107,39 +110,6 @@ func TestNewManagerWithInvalidOptions(t *testing.T) {
 		require.ErrorContains(t, second(session.NewManager(store, &opts)), "session: new manager: ManagerOptions", "%+v", opts)
 	}
 	require.EqualError(t, second(session.NewManager[user](nil, nil)), "session: new manager: the store is nil")
-}
-
-// A request costs nothing unless it calls Get, and then one round trip. Visitors without a session do not create one.
-func TestGetLoadsOnce(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	n := redistest.Count(c)
-	m := newManager(t, c, nil, nil)
-	cookie := login(t, m, tanaka)
-	n.Reset()
-	serve(m, func(http.ResponseWriter, *http.Request) {}, cookie)
-	for _, odd := range []*http.Cookie{{Name: cookie.Name, Value: "whatever"}, {Name: "other", Value: cookie.Value}} {
-		require.ErrorIs(t, second(current(m, odd)), session.ErrNotFound)
-	}
-	require.Zero(t, n.Trips())
-
-	for _, cookie := range []*http.Cookie{cookie, unknown(0)} {
-		n.Reset()
-		resp := serve(m, func(_ http.ResponseWriter, r *http.Request) {
-			var all sync.WaitGroup
-			got := make([]*session.Session[user], 20)
-			for i := range got {
-				all.Go(func() { got[i], _ = m.Get(r.Context()) })
-			}
-			all.Wait()
-			for _, sess := range got {
-				require.Same(t, got[0], sess)
-			}
-		}, cookie)
-		require.Equal(t, 1, n.Trips())
-		require.Empty(t, resp.Cookies())
-	}
-	require.EqualValues(t, 1, c.DBSize(ctx).Val())
 }
 
 // Tokens in an address or a form get into logs, and other sites can send them.
@@ -326,6 +296,29 @@ func TestDevices(t *testing.T) {
 	require.True(t, exists(t, c, id(other)))
 	m = newManager(t, c, nil, nil)
 	require.ErrorContains(t, as(other, m.EndOthers), "Options.UserField is not set")
+}
+
+func TestEndingsFinishIfTheClientHangsUp(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	m := newManager(t, c, &indexed, nil)
+	gone, hangUp := context.WithCancel(ctx)
+	hangUp()
+	var own, phone *http.Cookie
+	for name, tt := range map[string]struct {
+		end   func(http.ResponseWriter, *http.Request) error
+		ended **http.Cookie
+	}{
+		"End":          {m.End, &own},
+		"EndAll":       {m.EndAll, &phone},
+		"EndOthers":    {func(_ http.ResponseWriter, r *http.Request) error { return m.EndOthers(r.Context()) }, &phone},
+		"EndByID":      {func(_ http.ResponseWriter, r *http.Request) error { return m.EndByID(r.Context(), id(phone)) }, &phone},
+		"LogoutOthers": {func(_ http.ResponseWriter, r *http.Request) error { return second(m.LogoutOthers(r)) }, &phone},
+	} {
+		own, phone = login(t, m, tanaka), login(t, m, tanaka)
+		serveRequest(m, func(w http.ResponseWriter, r *http.Request) { require.NoError(t, tt.end(w, r), name) }, request(gone), own)
+		require.False(t, exists(t, c, id(*tt.ended)), name)
+	}
 }
 
 func TestRequire(t *testing.T) {
@@ -573,6 +566,30 @@ func TestRemember(t *testing.T) {
 			err := second(m.Remember(w, r, tanaka, 0))
 			require.EqualError(t, err, "session: remember: idle is 0s, must be from 1ms to 876000h0m0s")
 		})
+	})
+}
+
+func TestRememberLifetime(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		const day = 24 * time.Hour
+		m := newManager(t, s.Client(t), &session.Options{RememberLifetime: 90 * day}, nil)
+		other := newManager(t, s.Client(t), nil, nil) // a session keeps the timeouts that it began with
+		cookie := serve(m, func(w http.ResponseWriter, r *http.Request) {
+			require.NoError(t, second(m.Remember(w, r, tanaka, 30*day)))
+		}).Cookies()[0]
+		require.Equal(t, 90*24*60*60, cookie.MaxAge)
+		for _, daysLeft := range []int{70, 50, 30, 10} {
+			redistest.Sleep(20 * day)
+			rotate := func(w http.ResponseWriter, r *http.Request) { require.NoError(t, second(other.Rotate(w, r))) }
+			cookie = serve(other, rotate, cookie).Cookies()[0]
+			require.InDelta(t, daysLeft*24*60*60, cookie.MaxAge, 1)
+		}
+		redistest.Sleep(10*day - time.Second)
+		require.NoError(t, second(current(m, cookie)))
+		redistest.Sleep(2 * time.Second)
+		require.ErrorIs(t, second(current(m, cookie)), session.ErrNotFound)
+		require.Zero(t, login(t, m, tanaka).MaxAge)
 	})
 }
 

@@ -45,6 +45,9 @@ func (s *Store[T]) List(ctx context.Context, user string) ([]*Session[T], error)
 // data, so repeat UpdateAll if that matters. After an error, some sessions may have
 // changed. Sessions whose data no longer fits T are left out; EndAll ends them.
 // UpdateAll does not extend idle timeouts.
+//
+// In a handler, pass context.WithoutCancel(r.Context()). Otherwise the sessions keep the old
+// data if the client hangs up after the database has changed.
 func (s *Store[T]) UpdateAll(ctx context.Context, user string, fn func(*T) error) error {
 	return wrap("update all", user, s.updateAll(ctx, user, fn))
 }

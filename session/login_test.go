@@ -65,3 +65,28 @@ func TestMaxPerUserAfterALostReply(t *testing.T) {
 	load(t, store, guest.Token())
 	require.Equal(t, []string{guest.ID}, ids(t, store, "42"))
 }
+
+func TestStoreRemember(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		const day = 24 * time.Hour
+		store := newStore[user](t, s.Client(t), &session.Options{UserField: "user_id", RememberLifetime: 50 * day})
+		must := redistest.Must[*session.Session[user]](t)
+		used, unused := must(store.Remember(ctx, tanaka, 30*day)), must(store.Remember(ctx, tanaka, 30*day))
+		long := must(store.Remember(ctx, tanaka, 100*day))
+		require.Equal(t, 50*day, time.Until(long.ExpiresAt), "the lifetime bounds the idle timeout")
+		m, err := session.NewManager(store, nil)
+		require.NoError(t, err)
+		require.Equal(t, 50*24*60*60, m.Cookie(used).MaxAge)
+
+		redistest.Sleep(29 * day)
+		load(t, store, used.Token())
+		redistest.Sleep(20 * day)
+		require.ErrorIs(t, second(store.Load(ctx, unused.Token())), session.ErrNotFound)
+		require.ElementsMatch(t, []string{used.ID, long.ID}, ids(t, store, "42"))
+		load(t, store, used.Token())
+		redistest.Sleep(2 * day)
+		require.Empty(t, ids(t, store, "42"))
+		require.EqualError(t, second(store.Remember(ctx, tanaka, -1)), "session: remember: idle is -1ns, must be from 1ms to 876000h0m0s")
+	})
+}

@@ -13,7 +13,12 @@ import (
 // user, is not after the cutoff. Both follow the clock of the server that has the index.
 
 // EndAll ends all sessions of a user, except those with the given IDs. If Redis has evicted
-// the user's index, the sessions end at their next renewal instead of at once.
+// the user's index, the sessions end at their next renewal instead of at once. For that,
+// EndAll leaves a revocation record, whose key contains the user. It takes about 190 bytes
+// for 400 days.
+//
+// In a handler, pass context.WithoutCancel(r.Context()). Otherwise the sessions remain if
+// the client hangs up.
 func (s *Store[T]) EndAll(ctx context.Context, user string, except ...string) error {
 	_, err := s.endAll(ctx, user, except)
 	return wrap("end all", user, err)

@@ -28,6 +28,8 @@ func TestNewWithInvalidOptions(t *testing.T) {
 		"Options.Grace is -1ns, must be from 1ms":                                        {Grace: -1},
 		"Options.Grace is 876000h0m0.000000001s, must be from 1ms":                       {Grace: century + 1},
 		"Options.MaxPerUser is -1, must not be negative":                                 {MaxPerUser: -1, UserField: "user_id"},
+		"Options.RememberLifetime is -1ns, must be from 1ms to 400 days":                 {RememberLifetime: -1},
+		"Options.RememberLifetime is 9601h0m0s, must be from 1ms to 400 days":            {RememberLifetime: 9601 * time.Hour},
 		"Options.MaxPerUser needs Options.UserField":                                     {MaxPerUser: 1},
 		`Options.UserField is "UserID", must be the tag of a field of session_test.user`: {UserField: "UserID"},
 	} {
@@ -114,4 +116,18 @@ func TestMaxBytes(t *testing.T) {
 		store = newStore[user](t, c, &session.Options{MaxBytes: 2 << 20})
 		require.Equal(t, huge, load(t, store, start(t, store, huge).Token()).Data)
 	})
+}
+
+func TestWarningIfTheDefaultLifetimeIsShorter(t *testing.T) {
+	logs, c := redistest.CaptureLog(t), redistest.Mini(t).Client(t)
+	for _, opts := range []*session.Options{
+		nil, {IdleTimeout: 12 * time.Hour}, {IdleTimeout: 24 * time.Hour, Lifetime: 12 * time.Hour},
+		{IdleTimeout: 24 * time.Hour, Lifetime: -1}, {Lifetime: time.Minute},
+	} {
+		newStore[user](t, c, opts)
+	}
+	require.Empty(t, logs.Lines())
+	newStore[user](t, c, &session.Options{IdleTimeout: 24 * time.Hour})
+	require.Len(t, logs.Lines(), 1)
+	require.Contains(t, logs.Lines()[0], "IdleTimeout=24h0m0s Lifetime=12h0m0s")
 }

@@ -19,6 +19,9 @@ func (r record) sinceRenewal() time.Duration {
 	return min(r.idle, r.created.Add(r.lifetime).Sub(r.renewed)) - r.left
 }
 
+// now returns the time at which the session was read, by the clock of Redis.
+func (r record) now() time.Time { return r.renewed.Add(r.sinceRenewal()) }
+
 // isDue reports whether enough of the idle timeout has passed for a renewal.
 func (s *Store[T]) isDue(r record) bool {
 	interval := min(r.idle/10, maxRenewal)
@@ -89,8 +92,8 @@ func (s *Store[T]) renew(ctx context.Context, sess *Session[T], r record) error 
 		return err
 	}
 	sess.LastSeen, sess.ExpiresAt = sent, sent.Add(left)
-	sess.own.left, sess.own.readAt = left, sent
-	if left < r.idle { // only then does sinceRenewal depend on it
+	sess.own.left, sess.own.readAt, sess.own.renewed = left, sent, r.now()
+	if left < r.idle { // the lifetime bounds the TTL, so sinceRenewal needs the exact time
 		sess.own.renewed = r.created.Add(r.lifetime - left)
 	}
 	return nil

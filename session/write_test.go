@@ -402,3 +402,24 @@ func TestGrace(t *testing.T) {
 		require.Equal(t, []any{nil, nil}, c.HMGet(ctx, "session:"+sess.ID, "_p", "_g").Val(), "without Grace nothing remains")
 	})
 }
+
+func TestNoGraceAfterAChangeOfUser(t *testing.T) {
+	t.Parallel()
+	store := newStore[user](t, redistest.Mini(t).Client(t), &session.Options{UserField: "user_id", Grace: time.Minute})
+	for name, write := range writes {
+		for _, change := range []struct{ from, to int64 }{{0, 42}, {43, 42}, {42, 0}} {
+			earlier := start(t, store, user{UserID: change.from}).Token()
+			sess := load(t, store, earlier)
+			require.NoError(t, write(sess, func(u *user) { u.UserID = change.to }))
+			if name != "rotate" {
+				require.NoError(t, sess.Reload(ctx))
+				require.NoError(t, sess.Rotate(ctx))
+			}
+			require.ErrorIs(t, second(store.Load(ctx, earlier)), session.ErrNotFound, "%s %v", name, change)
+
+			earlier = sess.Token()
+			require.NoError(t, writes["rotate"](sess, rename))
+			require.NoError(t, second(store.Load(ctx, earlier)), "%s %v: the next Rotate has Grace again", name, change)
+		}
+	}
+}
