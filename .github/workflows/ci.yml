@@ -8,6 +8,8 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+env:
+  REDISPATTERNS_SLOW: "1" # without it, go test skips the tests that take seconds
 
 jobs:
   # Everything that must pass before a change is merged. It installs packages, hence sudo.

@@ -21,6 +21,7 @@ func TestMain(m *testing.M) { redistest.Main(m) }
 
 // TestBoundary checks the numbers in docs/rate-limits.md.
 func TestBoundary(t *testing.T) {
+	redistest.Slow(t)
 	apptest.EachRedis(t, func(t *testing.T) {
 		var out bytes.Buffer
 		require.NoError(t, boundary(context.Background(), &out, 100*time.Millisecond))

@@ -156,6 +156,7 @@ func TestTies(t *testing.T) {
 
 func TestDeadAndPausedHolder(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	url := start(t)
 	next := open(t, url+"/events")
 	do := func(lane map[string]any, what string) {
@@ -193,6 +194,7 @@ func TestDeadAndPausedHolder(t *testing.T) {
 // Readers hold the lock together, and a semaphore admits two workers.
 func TestKindsOfLocks(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	url := start(t)
 	next := open(t, url+"/events")
 	for _, kind := range []string{"readers", "permits"} {
@@ -203,6 +205,7 @@ func TestKindsOfLocks(t *testing.T) {
 
 // If Redis stops, an open page says so.
 func TestRedisStops(t *testing.T) {
+	redistest.Slow(t)
 	server := miniredis.RunT(t)
 	t.Setenv("REDIS_ADDR", server.Addr())
 	url := start(t)

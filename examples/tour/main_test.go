@@ -22,6 +22,7 @@ func TestEmbeddedRedis(t *testing.T) {
 }
 
 func TestRealRedisIsLeftEmpty(t *testing.T) {
+	redistest.Slow(t)
 	s, p := redistest.Own(t)
 	t.Setenv("REDIS_ADDR", p.Addr)
 	c, ctx := s.Client(t), context.Background()

@@ -172,10 +172,11 @@ func Long() time.Duration {
 }
 
 // Slow skips a test that takes seconds, unless REDISPATTERNS_SLOW=1. This keeps a first
-// "go test ./..." short. CI sets the variable for every server.
+// "go test ./..." short. CI sets the variable for every server. Whoever asks for the long or the large
+// tests gets the slow ones too, because many of those are slow.
 func Slow(t testing.TB) {
 	t.Helper()
-	if os.Getenv("REDISPATTERNS_SLOW") != "1" {
+	if os.Getenv("REDISPATTERNS_SLOW") != "1" && os.Getenv("REDISPATTERNS_LONG") != "1" && !Large() {
 		t.Skip("slow: set REDISPATTERNS_SLOW=1")
 	}
 }

@@ -127,6 +127,7 @@ func TestCounter(t *testing.T) {
 }
 
 func TestExistingServers(t *testing.T) {
+	redistest.Slow(t)
 	_, p := redistest.Own(t)
 	cluster := redistest.OwnCluster(t, 2, 10*time.Second)
 	t.Setenv("REDIS_ADDR", p.Addr)
@@ -156,6 +157,7 @@ func TestExistingServers(t *testing.T) {
 
 func TestThreeMasters(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	c, ctx := redistest.ThreeMasters(t).Client(t), context.Background()
 	if os.Getenv("REDIS_CLUSTER_ADDRS") != "" {
 		t.Skip("REDIS_CLUSTER_ADDRS may have any number")

@@ -38,6 +38,7 @@ func soak(t *testing.T, plant string, enough func(r *report) bool) *report {
 
 func TestSoak(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	patterns := []string{"board", "limit", "lock", "session"}
 	r := soak(t, "", func(r *report) bool {
 		return time.Since(r.began) > redistest.Long() && slices.Equal(r.operated(), patterns)
@@ -51,6 +52,7 @@ func TestSoak(t *testing.T) {
 
 func TestSoakFindsViolations(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	planted := []string{"board", "limit", "lock", "session"}
 	r := soak(t, strings.Join(planted, " ")+" keys", func(r *report) bool {
 		kinds := r.kinds()

@@ -73,6 +73,7 @@ func TestFailoverBehindOneAddress(t *testing.T) {
 // Left alone, go-redis would reload the slot map after a minute, and wait ReadTimeout for a node that hangs.
 func TestClientsFollowAClusterFailover(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	cluster := redistest.Replicated(t, noTimeout)
 	shard, err := cluster.ShardOf(ctx, serviceTag)
 	require.NoError(t, err)

@@ -9,7 +9,8 @@ import (
 	"github.com/redispatterns/redispatterns/internal/batch"
 )
 
-// TestBatchKeepsGuarantees repeats TestGuarantees with every call sent as part of a batch.
+// TestBatchKeepsGuarantees repeats TestGuarantees with every call sent as part of a batch. It
+// includes the slow faults, whatever REDISPATTERNS_SLOW is.
 func TestBatchKeepsGuarantees(t *testing.T) {
 	if os.Getenv("REDISPATTERNS_BATCH") != "1" {
 		t.Skip("set REDISPATTERNS_BATCH=1 to cause every fault a second time")

@@ -26,6 +26,9 @@ func TestGuarantees(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
+			if !slices.Contains(quickFaults, f.name) {
+				redistest.Slow(t) // here and not in run, so that TestBatchKeepsGuarantees skips nothing
+			}
 			f.run(t)
 		})
 	}

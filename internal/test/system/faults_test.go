@@ -10,6 +10,9 @@ var faults = []fault{
 	ringPause,
 }
 
+// quickFaults names the faults that take little time. The others need REDISPATTERNS_SLOW=1.
+var quickFaults = []string{restart.name, outOfMemory.name, eviction.name, ringPause.name}
+
 // A fault is a failure of Redis, and its effect on each package.
 type fault struct {
 	name  string // the heading; with _ for spaces, also the name of the test

@@ -174,6 +174,7 @@ local math = setmetatable({min = strict(math.min), max = strict(math.max)}, {__i
 
 func TestEveryMethodWithWrappedErrorsAndStrictLua(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	s, _ := redistest.Own(t) // its script cache is empty, so every call falls back to EVAL
 	for name, run := range packages {
 		rdb := s.Client(t)

@@ -85,6 +85,7 @@ var shell = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 // something.
 func TestOperatingCommands(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	s, _ := redistest.Own(t, "--slowlog-log-slower-than", "0") // skips where there is only REDIS_ADDR
 	cli, err := exec.LookPath("redis-cli")
 	if err != nil && os.Getenv("CI") != "true" {
@@ -139,6 +140,7 @@ func TestOperatingCommands(t *testing.T) {
 // fifth.
 func TestMemory(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	s, _ := redistest.Own(t)
 	c := s.Client(t)
 	if !strings.Contains(c.InfoMap(ctx, "server").Item("Server", "redis_version"), "7.0.") {

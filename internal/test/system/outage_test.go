@@ -85,8 +85,11 @@ func TestRateLimitsDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	const quick = 100 * time.Microsecond
 	machine := redistest.Real(t).Client(t)
-	for _, o := range outages {
+	for i, o := range outages {
 		t.Run(o.name, func(t *testing.T) {
+			if i > 0 { // one outage is enough for a quick run
+				redistest.Slow(t)
+			}
 			c, strike, heal := o.begin(t)
 			l, err := ratelimit.NewSlidingCounter(c, "x", ratelimit.PerHour(1_000_000), nil)
 			require.NoError(t, err)
