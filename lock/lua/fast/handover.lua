@@ -18,7 +18,8 @@ if #ARGV == 2 and redis.call('GET', KEYS[1]) == ARGV[2] then
     redis.call('ZREM', queue, token, holder) -- after a late request, a holder can stand there, too
     redis.call('HDEL', waiters, token, holder)
     redis.call('SET', lock, token, 'PX', ms) -- needs free memory unless the script has written
-    redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, 18), number .. ' ' .. token .. ' ' .. lock)
+    local locker_id_len = 18
+    redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, locker_id_len), number .. ' ' .. token .. ' ' .. lock)
     return 1
   end
 end

@@ -4,7 +4,10 @@
 -- KEYS[2]  the queue: the tokens of all waiters, in order of arrival
 -- KEYS[3]  what each waiter asked for when it last polled
 -- KEYS[4]  the tokens of the readers or permits, by the time at which they expire
--- ARGV[1]  how the names of all channels begin; the first half of a token is the rest of its channel's name
+-- ARGV[1]  how the names of all channels begin; the Locker's ID is the rest of its channel's name
+--
+-- While a cluster moves the slot, a script fails if it touches a key that it has just deleted. So the set of
+-- holders is never emptied before a waiter may enter it, and a queue that may be empty is read with pcall.
 
 local lock, queue, waiters, holders = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local value = redis.call('GET', lock) -- false if the lock is free; the functions below keep it up to date
@@ -17,11 +20,13 @@ local function shared()
   return value == 'readers' or value == 'permits'
 end
 
+local was_shared = shared()
+local locker_id_len = 18 -- a token begins with the ID of the Locker that made it
 local published -- the reply to the latest PUBLISH: a number, or an error
 
 -- tell sends a message to the process that made the token.
 local function tell(word, token)
-  published = redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, 18), word .. ' ' .. token .. ' ' .. lock)
+  published = redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, locker_id_len), word .. ' ' .. token .. ' ' .. lock)
 end
 
 -- admits reports whether one more may hold the lock. If the set of holders was evicted, their
@@ -61,12 +66,16 @@ local function give(token, kind, ms)
   if kind ~= 'reader' and kind ~= 'permit' then
     value = token
     redis.call('SET', lock, token, 'PX', ms)
+    if was_shared then redis.call('DEL', holders) end
     return
   end
   if not value then
     value = kind .. 's'
     redis.call('SET', lock, value, 'PX', ms)
-    redis.call('DEL', holders) -- the lock may have been deleted by hand
+    if redis.call('EXISTS', holders) == 1 then -- it has former holders, which make way for token
+      redis.call('ZADD', holders, 0, token)
+      redis.call('ZREMRANGEBYSCORE', holders, '(0', '+inf')
+    end
   end
   redis.call('ZADD', holders, now + 1 + ms, token)
   prolong(ms)
@@ -76,15 +85,16 @@ end
 local function drop(token)
   if not holds(token) then return false end
   if shared() then
-    redis.call('ZREM', holders, token)
-    redis.pcall('ZREMRANGEBYSCORE', holders, '-inf', now)
-    local last = redis.pcall('ZRANGE', holders, -1, -1, 'WITHSCORES')[2]
-    if last then
-      redis.call('PEXPIREAT', lock, last)
+    local latest = redis.call('ZRANGE', holders, '-2', '-1', 'WITHSCORES')
+    local others_end = latest[#latest - 1] == token and latest[#latest - 2] or latest[#latest]
+    if #latest == 4 and tonumber(others_end) > now then
+      redis.call('ZREM', holders, token)
+      redis.call('ZREMRANGEBYSCORE', holders, '-inf', now)
+      redis.call('PEXPIREAT', lock, others_end)
       return true
     end
   end
-  value = false -- serve deletes the key, or gives it to a waiter
+  value = false -- serve deletes the lock and its holders, or gives it to a waiter
   return true
 end
 
@@ -106,5 +116,5 @@ local function serve(replied)
     redis.call('ZREM', queue, token)
     redis.call('HDEL', waiters, token)
   end
-  if not value then redis.call('DEL', lock) end
+  if not value then redis.call('DEL', lock, holders) end
 end
