@@ -21,7 +21,7 @@ const (
 	phaseReleased                // Redis has confirmed the release
 	phaseLost                    // the lease expired, or the lock was taken away
 	phaseClosed                  // the Locker was closed; the lock can still be released
-	phaseAbandoned               // the call returned an error
+	phaseAbandoned               // no caller wants the lock; it is released in the background
 )
 
 func (p phase) isLeased() bool { return p == phaseLeased || p == phaseCompleting }
@@ -39,6 +39,7 @@ func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 //	any live phase     → closed      Locker.Close
 //	releasing, closed  → released    release or complete, when Redis confirms
 //	releasing, closed  → lost        wasLost, when Redis does not have the token
+//	releasing, closed  → abandoned   complete, after an outage
 //
 // The live phases are acquiring, leased and completing. Only end leaves them, and none is entered again.
 //

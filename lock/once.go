@@ -31,6 +31,12 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 //
 // If fn was called, Do returns its error. The context passed to fn is canceled if
 // another process may take over. An error of fn then also matches ErrLost.
+// Options.NoRenew and MaxHold apply to the work as they do to any lease.
+//
+// If Redis is unavailable when fn has succeeded, Do keeps trying to record that until a
+// second before the lease ends, and at least for 5 seconds. A done ctx ends this after
+// those 5 seconds, and a permanent refusal such as NOPERM at once. Do then logs the
+// failure and returns nil, and a later call does the work again.
 func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
 	c, err := o.claim(id)
 	if err != nil {
@@ -49,7 +55,7 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 	return true, lease.during(ctx, func(ctx context.Context, _ *Lease) error {
 		err := fn(ctx)
 		if err == nil {
-			_, _ = lease.holding.(*hold).complete(o.keep, "") // the work has succeeded; Observe sees a failure
+			_, _ = lease.holding.(*hold).complete(o.keep, "") // the work has succeeded, so a failure is only logged
 		}
 		return err
 	})
@@ -57,7 +63,7 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 
 // Result is like Do, but gives every caller the bytes that the first successful call of
 // fn returned. They are stored atomically with the record that the work is done. If Do
-// did the work, the result is empty.
+// did the work, or Redis has evicted the result, the result is empty.
 //
 // A result above 1 MiB is not stored. The work counts as done, and every caller gets an
 // error. Result also returns an error, with called set, if fn succeeded but other callers
@@ -74,13 +80,15 @@ func (o *Once) Result(
 	}
 	lease, first, err := c.acquireOrRead(ctx)
 	if called = lease != nil; called {
+		var unrecorded error // during would add ErrLost to it if the lease expired in the outage
 		err = lease.during(ctx, func(ctx context.Context, _ *Lease) error {
 			own, err := fn(ctx)
 			if err == nil {
-				first, err = lease.holding.(*hold).complete(o.keep, newOutcome(own))
+				first, unrecorded = lease.holding.(*hold).complete(o.keep, newOutcome(own))
 			}
 			return err
 		})
+		err = cmp.Or(err, unrecorded)
 	}
 	if err != nil {
 		return nil, called, err
