@@ -46,6 +46,9 @@ func (l *Locker) keepLabelLocked(expires time.Time) {
 	life := min(l.label.covers.Sub(now), maxLabelLife)
 	l.run(func() {
 		err := l.setLabel(life)
+		if err != nil {
+			l.warn(l.closing, "lock: the label was not stored, so Status may lack it", err)
+		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.label.busy = false

@@ -41,7 +41,9 @@ type Options struct {
 	// The default is the host name and the process ID, such as "web-3:4711".
 	Label string
 
-	// Observe, if not nil, is called for every event. It must not block.
+	// Observe, if not nil, is called for every event. It must not block. With or without it,
+	// failures that no caller sees, such as that of a renewal, go to slog's default logger:
+	// each kind at most once in 10 seconds.
 	Observe func(ctx context.Context, e Event)
 
 	// PollInterval is the longest pause between two polls of a waiter.
