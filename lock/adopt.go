@@ -19,58 +19,58 @@ var errWrongToken = fmt.Errorf("%w: no holder has this token", ErrLost)
 // Like Lease.Release, it also works if ctx is done. For a lease of the same Locker it is the
 // same as Lease.Release, so Options.Observe sees Released and not Lost.
 func (m *Mutex) Release(ctx context.Context, token string) error {
-	c, l := &m.claim, m.claim.locker
-	if err := c.ready(); err != nil {
-		return c.failed("release", err)
+	s, l := &m.spec, m.spec.locker
+	if err := s.ready(); err != nil {
+		return s.failed("release", err)
 	}
 	if token == "" {
-		return c.failed("release", fmt.Errorf("%w: the token is empty", ErrLost))
+		return s.failed("release", fmt.Errorf("%w: the token is empty", ErrLost))
 	}
-	tokens := l.tokensOf(adoption{c.key(), rediscall.Secret(token)})
+	tokens := l.tokensOf(adoption{s.key(), rediscall.Secret(token)})
 	l.mu.Lock()
-	h := l.holds[token]
+	a := l.acquisitions[token]
 	l.mu.Unlock()
-	isOwn := h != nil && h.claim.kind == mutex && h.claim.key() == c.key()
+	isOwn := a != nil && a.spec.kind == mutex && a.spec.key() == s.key()
 	maybeAdopted := len(tokens) > 1 // then Redis may know the lease under another token
-	if isOwn && !maybeAdopted && h.held() {
-		return h.release(ctx)
+	if isOwn && !maybeAdopted && a.held() {
+		return a.release(ctx)
 	}
-	held, err := c.releaseForeign(ctx, tokens)
+	held, err := s.releaseForeign(ctx, tokens)
 	switch {
 	case err != nil:
-		err = c.failed("release", err)
-		l.observe(ctx, Event{Kind: Failed, Name: c.name, ID: leaseID(token), Err: err})
+		err = s.failed("release", err)
+		l.observe(ctx, Event{Kind: Failed, Name: s.name, ID: leaseID(token), Err: err})
 		return err
 	case !held:
-		return c.failed("release", errWrongToken)
+		return s.failed("release", errWrongToken)
 	case isOwn: // it need not wait for the message
-		h.lose("it was taken away")
+		a.lose("it was taken away")
 	}
 	return nil
 }
 
 // releaseForeign releases a mutex of which the caller has only tokens, and reports whether one of them
 // held it. If ctx ends during the request, the release continues in the background.
-func (c *claim) releaseForeign(ctx context.Context, tokens []any) (bool, error) {
+func (s *lockSpec) releaseForeign(ctx context.Context, tokens []any) (bool, error) {
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
 	}
 	began := time.Now()
-	held, err := c.revoke(ctx, revokeNoRetry, tokens)
-	if rediscall.IsUnknown(err) && time.Since(began) < c.locker.callTime/2 {
+	held, err := s.releaseByToken(ctx, releaseByTokenNoRetry, tokens)
+	if rediscall.IsUnknown(err) && time.Since(began) < s.locker.callTime/2 {
 		// If the second attempt finds nothing, either the first one worked or the token is wrong.
 		// Then the outcome remains unknown.
-		held, _ = c.revoke(ctx, revokeScript, tokens)
+		held, _ = s.releaseByToken(ctx, releaseByTokenScript, tokens)
 	}
 	switch {
 	case held || err == nil:
 		return held, nil
 	case ctx.Err() == nil:
-		c.locker.warn(ctx, releaseFailed, c.failed("release", err))
+		s.locker.warn(ctx, releaseFailed, s.failed("release", err))
 	default:
-		c.locker.runEvenIfClosed(func() {
-			c.tryCleanup(ctx, "release", func(ctx context.Context) error {
-				_, err := c.revoke(ctx, revokeScript, tokens)
+		s.locker.runEvenIfClosed(func() {
+			s.tryCleanup(ctx, "release", func(ctx context.Context) error {
+				_, err := s.releaseByToken(ctx, releaseByTokenScript, tokens)
 				return err
 			})
 		})
@@ -85,8 +85,8 @@ func (c *claim) releaseForeign(ctx context.Context, tokens []any) (bool, error) 
 // After any other error, such as a timeout, the call can be repeated at once on the same
 // Locker. For other Lockers, the token is restored in the background.
 func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
-	c := &m.claim
-	err := c.ready()
+	s := &m.spec
+	err := s.ready()
 	switch {
 	case err != nil:
 	case token == "":
@@ -95,32 +95,32 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 		err = endOf(ctx)
 	}
 	if err != nil {
-		return nil, c.failed("adopt", err)
+		return nil, s.failed("adopt", err)
 	}
-	l, a := c.locker, adoption{c.key(), rediscall.Secret(token)}
-	h, _ := l.newHold(ctx, c)
-	h.grant(time.Now(), c.ttl)
-	adopted, err := c.adopt(ctx, &h.secret, l.tokensOf(a)...)
+	l, key := s.locker, adoption{s.key(), rediscall.Secret(token)}
+	a, _ := l.newAcquisition(ctx, s)
+	a.grant(time.Now(), s.ttl)
+	adopted, err := s.adopt(ctx, &a.secret, l.tokensOf(key)...)
 	mayHold := adopted || (err != nil && !rediscall.IsUnsent(err))
 	switch {
 	case adopted:
-		err = h.begin()
+		err = a.begin()
 	case err == nil:
 		err = errWrongToken
 	}
 	if err == nil {
-		return &h.lease, nil
+		return &a.lease, nil
 	}
-	h.end(phaseAbandoned, err)
+	a.end(phaseAbandoned, err)
 	if mayHold {
-		l.noteFailed(a, h)
-		h.giveBack(a.token)
+		l.noteFailed(key, a)
+		a.giveBack(key.token)
 	} else {
-		l.forget(h)
+		l.untrack(a)
 	}
-	err = c.failed("adopt", err)
+	err = s.failed("adopt", err)
 	if !errors.Is(err, errWrongToken) {
-		h.report(Event{Kind: Failed, Err: err})
+		a.report(Event{Kind: Failed, Err: err})
 	}
 	return nil, err
 }
@@ -139,44 +139,44 @@ const (
 // tokensOf returns the tokens under which Redis may know the lease: its own, and those of calls that
 // failed but may have been executed. A retry cannot reuse such a token, because a late giveBack would
 // take the lock from it.
-func (l *Locker) tokensOf(a adoption) []any {
+func (l *Locker) tokensOf(key adoption) []any {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append([]any{a.token}, l.adoptions[a]...)
+	return append([]any{key.token}, l.adoptions[key]...)
 }
 
 // noteFailed remembers the token of a failed adoption for at least a TTL.
-func (l *Locker) noteFailed(a adoption, h *hold) {
+func (l *Locker) noteFailed(key adoption, a *acquisition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.adoptions[a]) >= maxFailedAdoptions {
+	if len(l.adoptions[key]) >= maxFailedAdoptions {
 		return
 	}
-	var token any = h.secret
-	l.adoptions[a] = append(l.adoptions[a], token)
-	time.AfterFunc(max(h.claim.ttl, minAdoptionMemory), func() {
+	var token any = a.secret
+	l.adoptions[key] = append(l.adoptions[key], token)
+	time.AfterFunc(max(a.spec.ttl, minAdoptionMemory), func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.adoptions[a] = slices.DeleteFunc(l.adoptions[a], func(other any) bool { return other == token })
-		if len(l.adoptions[a]) == 0 {
-			delete(l.adoptions, a)
+		l.adoptions[key] = slices.DeleteFunc(l.adoptions[key], func(other any) bool { return other == token })
+		if len(l.adoptions[key]) == 0 {
+			delete(l.adoptions, key)
 		}
 	})
 }
 
 // giveBack undoes an adoption in the background. It repeats this after a second, in case the adoption
-// arrives late. Until then the Locker knows the hold, so that no message releases the lock.
-func (h *hold) giveBack(token rediscall.Secret) {
-	l := h.claim.locker
+// arrives late. Until then the Locker knows the acquisition, so that no message releases the lock.
+func (a *acquisition) giveBack(token rediscall.Secret) {
+	l := a.spec.locker
 	back := func(ctx context.Context) error {
-		_, err := h.claim.adopt(ctx, token, &h.secret)
+		_, err := a.spec.adopt(ctx, token, &a.secret)
 		return err
 	}
 	l.runEvenIfClosed(func() {
-		defer l.forget(h)
-		h.claim.tryCleanup(h.ctx, "give back", back)
+		defer l.untrack(a)
+		a.spec.tryCleanup(a.ctx, "give back", back)
 		if rediscall.Sleep(l.closing, lateness) {
-			h.claim.tryCleanup(h.ctx, "give back", back)
+			a.spec.tryCleanup(a.ctx, "give back", back)
 		}
 	})
 }

@@ -18,8 +18,8 @@ func All(mutexes ...*Mutex) AcquireFunc {
 			return nil, err
 		}
 		for i := 1; i < len(mutexes); i++ {
-			if mutexes[i-1].claim.key() == mutexes[i].claim.key() {
-				key := truncate(mutexes[i].claim.key(), maxQuotedName)
+			if mutexes[i-1].spec.key() == mutexes[i].spec.key() {
+				key := truncate(mutexes[i].spec.key(), maxQuotedName)
 				return nil, fmt.Errorf("lock: two mutexes of different Lockers have the key %q", key)
 			}
 		}
@@ -31,7 +31,7 @@ func All(mutexes ...*Mutex) AcquireFunc {
 				g.abandon(ctx)
 				return nil, err
 			}
-			if lease.holding.(*hold).delayed {
+			if lease.impl.(*acquisition).delayed {
 				waited, aged = true, i
 			}
 			g.add(i, lease)
@@ -54,10 +54,10 @@ func All(mutexes ...*Mutex) AcquireFunc {
 // restoreTTLs extends the first n parts to their full TTLs.
 func (g *group) restoreTTLs(ctx context.Context, n int) error {
 	for i, part := range g.leases()[:n] {
-		c := &g.mutexes[i].claim
-		if err := part.Extend(ctx, c.ttl); err != nil {
+		s := &g.mutexes[i].spec
+		if err := part.Extend(ctx, s.ttl); err != nil {
 			if ctx.Err() != nil {
-				return c.failed("acquire", gaveUp(ctx))
+				return s.failed("acquire", gaveUp(ctx))
 			}
 			return err
 		}

@@ -11,47 +11,50 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
+// A call that gives up cannot know whether Redis has executed its request, or still will. So its token
+// is released in the background. If that fails too, the lock becomes an orphan, which a sweep releases
+// when Redis is back. The limits bound memory in an outage; a lock beyond them expires by itself.
 const (
-	maxCleaners   = 100         // goroutines that send clean-ups
-	maxDismissals = 10_000      // locks that wait for one of them; the others expire by themselves
-	maxDismissed  = 1000        // tokens in one request
-	maxBacklog    = 100_000     // tokens of one lock that wait for a request; the others expire by themselves
-	lateness      = time.Second // how late a request may arrive
+	maxCleaners      = 100         // This many goroutines send clean-ups at a time.
+	maxCleanups      = 10_000      // This many locks can wait for a clean-up.
+	maxCleanupTokens = 1000        // One request releases this many tokens.
+	maxBacklog       = 100_000     // This many tokens of one lock can wait for a request.
+	lateness         = time.Second // A request may arrive this long after its caller gave up.
 )
 
-// A dismissal collects the tokens of callers that have given up one lock.
-type dismissal struct {
-	claim  *claim
-	ctx    context.Context // of the first caller, for its values
+// A cleanup collects the tokens of callers that have given up one lock.
+type cleanup struct {
+	spec   *lockSpec
+	ctx    context.Context // It is that of the first caller. Only its values are used.
 	tokens []any
-	late   []any         // those of them that a late request may still make holders
-	ttl    time.Duration // the longest of their TTLs
+	late   []any         // A late request may still make these tokens holders, so they are released twice.
+	ttl    time.Duration // It is the longest TTL that one of the callers asked for.
 }
 
-// dismissLater releases in the background what the tokens may have acquired. If late is set, it does so
+// releaseLater releases in the background what the tokens may have acquired. If late is set, it does so
 // again after a second, because a request may still arrive. If many callers give up at once, they share
 // a few requests.
-func (c *claim) dismissLater(ctx context.Context, late bool, tokens ...any) {
-	l := c.locker
+func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
+	l := s.locker
 	l.mu.Lock()
-	d := l.dismissals[c.key()]
-	isFirst := d == nil
-	if (isFirst && len(l.dismissals) >= maxDismissals) || (!isFirst && len(d.tokens) >= maxBacklog) {
+	c := l.cleanups[s.key()]
+	isFirst := c == nil
+	if (isFirst && len(l.cleanups) >= maxCleanups) || (!isFirst && len(c.tokens) >= maxBacklog) {
 		l.mu.Unlock()
-		l.warn(ctx, cleanupFailed, c.failed("release", errors.New("too many clean-ups are waiting for Redis")))
+		l.warn(ctx, cleanupFailed, s.failed("release", errors.New("too many clean-ups are waiting for Redis")))
 		return
 	}
 	if isFirst {
-		d = &dismissal{claim: c, ctx: ctx}
-		l.dismissals[c.key()] = d
+		c = &cleanup{spec: s, ctx: ctx}
+		l.cleanups[s.key()] = c
 	}
-	d.tokens, d.ttl = append(d.tokens, tokens...), max(d.ttl, c.ttl)
+	c.tokens, c.ttl = append(c.tokens, tokens...), max(c.ttl, s.ttl)
 	if late {
-		d.late = append(d.late, tokens...)
+		c.late = append(c.late, tokens...)
 	}
 	closed := l.closing.Err() != nil
 	if isFirst && !closed {
-		l.dueCleanups = append(l.dueCleanups, d)
+		l.dueCleanups = append(l.dueCleanups, c)
 		if l.cleaners < maxCleaners {
 			l.cleaners++
 			l.run(l.cleanUp)
@@ -59,7 +62,7 @@ func (c *claim) dismissLater(ctx context.Context, late bool, tokens ...any) {
 	}
 	l.mu.Unlock()
 	if isFirst && closed { // nothing runs in the background any more
-		d.send()
+		c.send()
 	}
 }
 
@@ -70,10 +73,10 @@ func (l *Locker) cleanUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for goOn := true; goOn && len(l.dueCleanups) > 0; {
-		d := l.dueCleanups[0]
+		c := l.dueCleanups[0]
 		l.dueCleanups[0], l.dueCleanups = nil, l.dueCleanups[1:]
 		l.mu.Unlock()
-		goOn = d.send()
+		goOn = c.send()
 		l.mu.Lock()
 	}
 	l.cleaners--
@@ -81,23 +84,23 @@ func (l *Locker) cleanUp() {
 
 // send sends requests until no tokens are left. It reports false if it gave up because Redis fails
 // while Close waits.
-func (d *dismissal) send() bool {
-	c, ctx, l := d.claim, d.ctx, d.claim.locker
+func (c *cleanup) send() bool {
+	s, ctx, l := c.spec, c.ctx, c.spec.locker
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	defer delete(l.dismissals, c.key())
-	for len(d.tokens) > 0 {
-		tokens, late, expires := oneRequest(d.tokens), d.late, time.Now().Add(d.ttl)
-		d.tokens, d.late = d.tokens[len(tokens):], nil
+	defer delete(l.cleanups, s.key())
+	for len(c.tokens) > 0 {
+		tokens, late, expires := oneRequest(c.tokens), c.late, time.Now().Add(c.ttl)
+		c.tokens, c.late = c.tokens[len(tokens):], nil
 		l.mu.Unlock()
-		failed := !c.tryCleanup(ctx, "release", func(ctx context.Context) error { return c.dismiss(ctx, tokens) })
+		failed := !s.tryCleanup(ctx, "release", func(ctx context.Context) error { return s.releaseAbandoned(ctx, tokens) })
 		if failed {
-			l.sweepLater(orphan{c, tokens, expires})
+			l.sweepLater(orphan{s, tokens, expires})
 		}
 		if len(late) > 0 {
 			time.AfterFunc(lateness, func() {
 				if l.closing.Err() == nil {
-					c.dismissLater(ctx, false, late...)
+					s.releaseLater(ctx, false, late...)
 				}
 			})
 		}
@@ -106,20 +109,20 @@ func (d *dismissal) send() bool {
 			return false
 		}
 		if failed { // an outage must not pile them up
-			d.tokens, d.late = oneRequest(d.tokens), oneRequest(d.late)
+			c.tokens, c.late = oneRequest(c.tokens), oneRequest(c.late)
 		}
 	}
 	return true
 }
 
 // oneRequest returns the first tokens, as a copy that does not keep the others alive.
-func oneRequest(tokens []any) []any { return slices.Clone(tokens[:min(len(tokens), maxDismissed)]) }
+func oneRequest(tokens []any) []any { return slices.Clone(tokens[:min(len(tokens), maxCleanupTokens)]) }
 
 // tryCleanup calls undo a few times, even if ctx is done. It logs a failure, and reports success.
-func (c *claim) tryCleanup(ctx context.Context, op string, undo func(context.Context) error) bool {
+func (s *lockSpec) tryCleanup(ctx context.Context, op string, undo func(context.Context) error) bool {
 	err := rediscall.Cleanup(ctx, undo)
 	if err != nil {
-		c.locker.warn(ctx, cleanupFailed, c.failed(op, err))
+		s.locker.warn(ctx, cleanupFailed, s.failed(op, err))
 	}
 	return err == nil
 }
@@ -132,7 +135,7 @@ const (
 // An orphan is a lock that no caller wants, and that could not be released. The message "held" frees
 // such a lock only while the Locker is subscribed, and an outage can last longer than that.
 type orphan struct {
-	claim   *claim
+	spec    *lockSpec
 	tokens  []any
 	expires time.Time
 }
@@ -163,11 +166,11 @@ func (l *Locker) sweepLater(orphans ...orphan) {
 func (l *Locker) sweep(orphans []orphan) {
 	silent := map[string]bool{}
 	orphans = slices.DeleteFunc(orphans, func(o orphan) bool {
-		server := l.client.Server(o.claim.key())
+		server := l.client.Server(o.spec.key())
 		if silent[server] {
 			return false
 		}
-		err := o.claim.dismiss(l.closing, o.tokens)
+		err := o.spec.releaseAbandoned(l.closing, o.tokens)
 		if err == nil || errors.Is(err, redis.ErrClosed) || redis.HasErrorPrefix(err, "WRONGTYPE") {
 			return true
 		}

@@ -43,7 +43,7 @@ func (e *ending) ended() error {
 }
 
 // newContext returns a copy of parent that ends with the lease.
-func (e *ending) newContext(parent context.Context, lease holding) context.Context {
+func (e *ending) newContext(parent context.Context, lease leaseImpl) context.Context {
 	ctx, cancel := context.WithCancelCause(parent)
 	c := &leaseContext{ctx, lease, cancel}
 	e.mu.Lock()
@@ -64,7 +64,7 @@ func (e *ending) newContext(parent context.Context, lease holding) context.Conte
 // was paused.
 type leaseContext struct {
 	context.Context
-	lease  holding
+	lease  leaseImpl
 	cancel context.CancelCauseFunc
 }
 
@@ -95,13 +95,13 @@ func (c *leaseContext) Value(key any) any {
 }
 
 // isHeldBy reports whether ctx comes from a lease for whose release the caller would wait.
-func (c *claim) isHeldBy(ctx context.Context) bool {
+func (s *lockSpec) isHeldBy(ctx context.Context) bool {
 	for {
 		outer, ok := ctx.Value(leaseKey{}).(*leaseContext)
 		if !ok {
 			return false
 		}
-		if outer.lease.blocks(c) {
+		if outer.lease.blocks(s) {
 			return true
 		}
 		ctx = outer.Context

@@ -33,7 +33,9 @@ type labelState struct {
 }
 
 // labelKey returns the key of the label of the Locker that has made a token.
-func (l *Locker) labelKey(token string) string { return l.opts.Prefix + "~label:" + token[:half] }
+func (l *Locker) labelKey(token string) string {
+	return l.opts.Prefix + "~label:" + token[:lockerIDLen]
+}
 
 // keepLabelLocked makes the label outlast a lease that expires at the given time. So the label of a
 // process that has frozen or crashed remains for as long as its locks do.
@@ -79,7 +81,7 @@ func (l *Locker) labelOf(ctx context.Context, token string) string {
 	switch {
 	case len(token) != len(own): // another library holds the lock
 		return ""
-	case token[:half] == own[:half]:
+	case token[:lockerIDLen] == own[:lockerIDLen]:
 		return l.opts.Label
 	}
 	label, _ := l.getLabel(ctx, token)

@@ -12,11 +12,11 @@ import (
 
 // A Lease is one acquisition of a lock. It is renewed until it is released. It is safe
 // for concurrent use.
-type Lease struct{ holding holding }
+type Lease struct{ impl leaseImpl }
 
-// holding is what a Lease stands for: a hold of one lock, or a group of leases.
-type holding interface {
-	newContext(parent context.Context, lease holding) context.Context
+// A leaseImpl is what a Lease stands for: an acquisition of one lock, or a group of leases.
+type leaseImpl interface {
+	newContext(parent context.Context, lease leaseImpl) context.Context
 	fence(ctx context.Context) (int64, error)
 	release(ctx context.Context) error
 	extend(ctx context.Context, ttl time.Duration) error
@@ -26,11 +26,11 @@ type holding interface {
 	name() string
 	id() string
 	token() string
-	blocks(c *claim) bool // reports whether c may have to wait for the release
+	blocks(s *lockSpec) bool // reports whether a caller that asks for s may have to wait for the release
 }
 
 // isZero reports whether l was not returned by this package. Such a lease counts as lost.
-func (l *Lease) isZero() bool { return l == nil || l.holding == nil }
+func (l *Lease) isZero() bool { return l == nil || l.impl == nil }
 
 // Context returns a copy of parent that is canceled with cause ErrLost if the lease is
 // lost. This works even if Redis cannot be reached. The copy uses memory until parent
@@ -41,7 +41,7 @@ func (l *Lease) Context(parent context.Context) context.Context {
 		cancel(ErrLost)
 		return ctx
 	}
-	return l.holding.newContext(parent, l.holding)
+	return l.impl.newContext(parent, l.impl)
 }
 
 // errNoFence is returned by Fence for leases that are not those of a mutex.
@@ -57,7 +57,7 @@ func (l *Lease) Fence(ctx context.Context) (int64, error) {
 	if l.isZero() {
 		return 0, ErrLost
 	}
-	return l.holding.fence(ctx)
+	return l.impl.fence(ctx)
 }
 
 // Release releases the lock. It also works if ctx is done. It returns ErrLost if the
@@ -67,7 +67,7 @@ func (l *Lease) Release(ctx context.Context) error {
 	if l.isZero() {
 		return ErrLost
 	}
-	return l.holding.release(ctx)
+	return l.impl.release(ctx)
 }
 
 // Extend makes the lock last at least ttl from now. The lease ends about 1% earlier, so
@@ -79,18 +79,18 @@ func (l *Lease) Extend(ctx context.Context, ttl time.Duration) error {
 	if err := checkTime("the TTL", ttl); err != nil {
 		return &opError{"extend", l.Name(), err}
 	}
-	return l.holding.extend(ctx, ttl.Truncate(time.Millisecond))
+	return l.impl.extend(ctx, ttl.Truncate(time.Millisecond))
 }
 
 // Held reports whether the lease is still valid according to the local clock.
-func (l *Lease) Held() bool { return !l.isZero() && l.holding.held() }
+func (l *Lease) Held() bool { return !l.isZero() && l.impl.held() }
 
 // Deadline returns when the lease expires if it is not renewed.
 func (l *Lease) Deadline() time.Time {
 	if l.isZero() {
 		return time.Time{}
 	}
-	return l.holding.deadline()
+	return l.impl.deadline()
 }
 
 // Name returns the name of the lock.
@@ -98,7 +98,7 @@ func (l *Lease) Name() string {
 	if l.isZero() {
 		return ""
 	}
-	return l.holding.name()
+	return l.impl.name()
 }
 
 // ID identifies the lease in logs, events and Status. It is not a secret.
@@ -106,7 +106,7 @@ func (l *Lease) ID() string {
 	if l.isZero() {
 		return ""
 	}
-	return l.holding.id()
+	return l.impl.id()
 }
 
 // Token returns the secret with which another process can take over or release the
@@ -115,7 +115,7 @@ func (l *Lease) Token() string {
 	if l.isZero() {
 		return ""
 	}
-	return l.holding.token()
+	return l.impl.token()
 }
 
 // LogValue makes package slog log the name and the ID.

@@ -23,17 +23,17 @@ func Majority(mutexes ...*Mutex) AcquireFunc {
 		}
 		blocked := 0
 		for _, m := range mutexes {
-			if m.claim.isHeldBy(ctx) {
+			if m.spec.isHeldBy(ctx) {
 				blocked++
 			}
 		}
 		if blocked >= len(mutexes)-len(mutexes)/2 {
-			return nil, mutexes[0].claim.failed("acquire", ErrDeadlock)
+			return nil, mutexes[0].spec.failed("acquire", ErrDeadlock)
 		}
 		for refused := false; ; refused = true {
 			lease, err := tryMajority(ctx, mutexes)
 			if err != nil && refused && ctx.Err() != nil {
-				return nil, mutexes[0].claim.failed("acquire", gaveUp(ctx))
+				return nil, mutexes[0].spec.failed("acquire", gaveUp(ctx))
 			}
 			if !errors.Is(err, ErrNotAcquired) || ctx.Value(oneAttempt{}) != nil {
 				return lease, err
@@ -106,13 +106,13 @@ func tryMajority(ctx context.Context, mutexes []*Mutex) (*Lease, error) {
 }
 
 // isAnswering reports whether the server of m has answered the latest vote, or was never asked.
-func (m *Mutex) isAnswering() bool { return !m.claim.locker.voteFailed.Load() }
+func (m *Mutex) isAnswering() bool { return !m.spec.locker.voteFailed.Load() }
 
 // vote tries to acquire m for a Majority, and notes whether the server answers. An attempt that is decided
 // cancels its other votes, so one vote at a time ignores that: only its end tells a slow server from one
 // that hangs.
 func (m *Mutex) vote(ctx context.Context) (*Lease, error) {
-	l := m.claim.locker
+	l := m.spec.locker
 	if l.probing.CompareAndSwap(false, true) {
 		defer l.probing.Store(false)
 		ctx = context.WithoutCancel(ctx)
@@ -150,10 +150,10 @@ func (g *group) try(i int) error {
 }
 
 func (g *group) tryLater(i int) {
-	opts := &g.mutexes[i].claim.locker.opts
+	opts := &g.mutexes[i].spec.locker.opts
 	most := opts.MaxHold
 	if opts.NoRenew {
-		most = g.mutexes[i].claim.ttl
+		most = g.mutexes[i].spec.ttl
 	}
 	time.AfterFunc(regainPause+rand.N(regainPause), func() {
 		if g.ended() == nil && (most == 0 || time.Since(g.began) < most) { // or the group could last for ever

@@ -8,45 +8,45 @@ import (
 )
 
 // A Mutex is held by one caller at a time. It is safe for concurrent use.
-type Mutex struct{ claim claim }
+type Mutex struct{ spec lockSpec }
 
 // Mutex returns the mutex with the given name. If the name is empty, begins with ~ or is
 // longer than 64 KiB, its methods return an error.
-func (l *Locker) Mutex(name string) *Mutex { return &Mutex{l.newClaim(name, mutex, 1)} }
+func (l *Locker) Mutex(name string) *Mutex { return &Mutex{l.newSpec(name, mutex, 1)} }
 
 // WithTTL returns a copy of m whose leases have the given TTL instead of Options.TTL. Both
 // are the same lock. If ttl is below a millisecond or above 100 years, the methods of
 // the copy return an error.
-func (m *Mutex) WithTTL(ttl time.Duration) *Mutex { return &Mutex{m.claim.withTTL(ttl)} }
+func (m *Mutex) WithTTL(ttl time.Duration) *Mutex { return &Mutex{m.spec.withTTL(ttl)} }
 
 // Lock acquires the lock. If it is held, Lock waits until it is free or ctx is done. In
 // the second case it returns an error that matches ErrNotAcquired.
 //
 // ctx limits only the wait. The lease lasts until it is released.
-func (m *Mutex) Lock(ctx context.Context) (*Lease, error) { return m.claim.acquire(ctx, true) }
+func (m *Mutex) Lock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, true) }
 
 // TryLock acquires the lock if it is free. Otherwise it returns ErrNotAcquired.
-func (m *Mutex) TryLock(ctx context.Context) (*Lease, error) { return m.claim.acquire(ctx, false) }
+func (m *Mutex) TryLock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, false) }
 
 // Status returns the current state of the lock. Reading the label of another Locker takes
 // a second round trip.
 func (m *Mutex) Status(ctx context.Context) (Status, error) {
-	status, err := m.claim.status(ctx)
+	status, err := m.spec.status(ctx)
 	status.Held = status.Holders > 0
 	return status, err
 }
 
 // ForceUnlock takes the lock away from its holder. It is meant for operators.
 func (m *Mutex) ForceUnlock(ctx context.Context) error {
-	err := m.claim.ready()
+	err := m.spec.ready()
 	if err == nil {
-		err = m.claim.unlock(ctx)
+		err = m.spec.forceUnlock(ctx)
 	}
 	if rediscall.IsUnknown(err) {
 		err = markedError{err, ErrUnknown}
 	}
 	if err != nil {
-		return m.claim.failed("unlock", err)
+		return m.spec.failed("unlock", err)
 	}
 	return nil
 }

@@ -38,14 +38,14 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 // those 5 seconds, and a permanent refusal such as NOPERM at once. Do then logs the
 // failure and returns nil, and a later call does the work again.
 func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
-	c, err := o.claim(id)
+	s, err := o.spec(id)
 	if err != nil {
 		return false, &opError{"do", o.name, err}
 	}
 	if fn == nil {
 		return false, errNil
 	}
-	lease, err := c.acquire(ctx, true)
+	lease, err := s.acquire(ctx, true)
 	if errors.Is(err, errDone) {
 		return false, nil
 	}
@@ -55,7 +55,7 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 	return true, lease.during(ctx, func(ctx context.Context, _ *Lease) error {
 		err := fn(ctx)
 		if err == nil {
-			_, _ = lease.holding.(*hold).complete(o.keep, "") // the work has succeeded, so a failure is only logged
+			_, _ = lease.impl.(*acquisition).complete(o.keep, "") // the work has succeeded, so a failure is only logged
 		}
 		return err
 	})
@@ -71,20 +71,20 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 func (o *Once) Result(
 	ctx context.Context, id string, fn func(context.Context) ([]byte, error),
 ) (result []byte, called bool, err error) {
-	c, err := o.claim(id)
+	s, err := o.spec(id)
 	if err != nil {
 		return nil, false, &opError{"result of", o.name, err}
 	}
 	if fn == nil {
 		return nil, false, errNil
 	}
-	lease, first, err := c.acquireOrRead(ctx)
+	lease, first, err := s.acquireOrRead(ctx)
 	if called = lease != nil; called {
 		var unrecorded error // during would add ErrLost to it if the lease expired in the outage
 		err = lease.during(ctx, func(ctx context.Context, _ *Lease) error {
 			own, err := fn(ctx)
 			if err == nil {
-				first, unrecorded = lease.holding.(*hold).complete(o.keep, newOutcome(own))
+				first, unrecorded = lease.impl.(*acquisition).complete(o.keep, newOutcome(own))
 			}
 			return err
 		})
@@ -94,21 +94,21 @@ func (o *Once) Result(
 		return nil, called, err
 	}
 	if result, err = first.result(); err != nil {
-		return nil, called, c.failed("result of", err)
+		return nil, called, s.failed("result of", err)
 	}
 	return result, called, nil
 }
 
 // acquireOrRead returns the lease under which the caller is to do the work, or the outcome of the work.
-func (c *claim) acquireOrRead(ctx context.Context) (*Lease, outcome, error) {
+func (s *lockSpec) acquireOrRead(ctx context.Context) (*Lease, outcome, error) {
 	for {
-		lease, err := c.acquire(ctx, true)
+		lease, err := s.acquire(ctx, true)
 		if !errors.Is(err, errDone) {
 			return lease, "", err
 		}
-		first, done, err := c.result(ctx)
+		first, done, err := s.result(ctx)
 		if err != nil {
-			return nil, "", c.failed("result of", err)
+			return nil, "", s.failed("result of", err)
 		}
 		if done { // otherwise the record has just expired or been forgotten
 			return nil, first, nil
@@ -120,15 +120,15 @@ func (c *claim) acquireOrRead(ctx context.Context) (*Lease, outcome, error) {
 // this ID does the work again. If the work is running or unknown, Forget does nothing and
 // returns nil.
 func (o *Once) Forget(ctx context.Context, id string) error {
-	c, err := o.claim(id)
+	s, err := o.spec(id)
 	if err != nil {
 		return &opError{"forget", o.name, err}
 	}
-	if err = c.ready(); err == nil {
-		err = c.forget(ctx)
+	if err = s.ready(); err == nil {
+		err = s.deleteDoneRecord(ctx)
 	}
 	if err != nil {
-		return c.failed("forget", err)
+		return s.failed("forget", err)
 	}
 	return nil
 }
@@ -136,8 +136,8 @@ func (o *Once) Forget(ctx context.Context, id string) error {
 // oncePrefix follows Options.Prefix in the keys of a Once.
 const oncePrefix = "~once:"
 
-// claim returns the claim for the piece of work with the given ID. No mutex has its key.
-func (o *Once) claim(id string) (*claim, error) {
+// spec returns the lock for the piece of work with the given ID. No mutex has its key.
+func (o *Once) spec(id string) (*lockSpec, error) {
 	switch {
 	case o.name == "" || id == "":
 		return nil, errors.New("the name or the ID is empty")
@@ -151,9 +151,9 @@ func (o *Once) claim(id string) (*claim, error) {
 	); err != nil {
 		return nil, err
 	}
-	c := &claim{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}
-	c.setKeys(o.locker.opts.Prefix, oncePrefix+c.name)
-	return c, nil
+	s := &lockSpec{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}
+	s.setKeys(o.locker.opts.Prefix, oncePrefix+s.name)
+	return s, nil
 }
 
 // maxResult is the greatest length of a result, in bytes.

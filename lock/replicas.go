@@ -18,18 +18,18 @@ const replicaTimeout = 500 * time.Millisecond
 // replicate waits until enough replicas have the lease. WAIT refers to what its own connection has
 // written. So the lease is extended on that connection first, which is replicated after the
 // acquisition.
-func (h *hold) replicate() error {
-	c := h.claim
-	l, want := c.locker, c.locker.opts.Replicas
-	if err := h.extend(h.ctx, c.ttl); err != nil { // so that the server has the script
+func (a *acquisition) replicate() error {
+	s := a.spec
+	l, want := s.locker, s.locker.opts.Replicas
+	if err := a.extend(a.ctx, s.ttl); err != nil { // so that the server has the script
 		return err
 	}
-	confirmed, err := rediscall.Repeat(h.ctx, l.client, c.key(), func(ctx context.Context) (int64, error) {
-		server, err := topology.ServerOf(l.client.Redis)(ctx, c.key())
+	confirmed, err := rediscall.Repeat(a.ctx, l.client, s.key(), func(ctx context.Context) (int64, error) {
+		server, err := topology.ServerOf(l.client.Redis)(ctx, s.key())
 		if err != nil {
 			return 0, err
 		}
-		extend := redis.NewIntCmd(ctx, extendScript.Args(c.extendKeys(), l.channels, &h.secret, c.millis)...)
+		extend := redis.NewIntCmd(ctx, extendScript.Args(s.extendKeys(), l.channels, &a.secret, s.millis)...)
 		wait := redis.NewIntCmd(ctx, "wait", want, l.opts.ReplicaTimeout.Milliseconds())
 		_, err = server.Pipelined(ctx, func(p redis.Pipeliner) error {
 			_ = p.Process(ctx, extend)
@@ -44,7 +44,7 @@ func (h *hold) replicate() error {
 		err = fmt.Errorf("%d of %d replicas have confirmed it within %v", confirmed, want, l.opts.ReplicaTimeout)
 		return markedError{err, ErrNotReplicated}
 	}
-	if err == nil && !h.held() {
+	if err == nil && !a.held() {
 		err = errors.New("it expired before the replicas had confirmed it")
 	}
 	return err

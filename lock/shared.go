@@ -8,12 +8,12 @@ import (
 
 // An RWMutex is held by any number of readers or by one writer. It is safe for
 // concurrent use.
-type RWMutex struct{ read, write claim }
+type RWMutex struct{ read, write lockSpec }
 
 // RWMutex returns the read-write mutex with the given name. Its write lock is the Mutex
 // of this name.
 func (l *Locker) RWMutex(name string) *RWMutex {
-	return &RWMutex{read: l.newClaim(name, reader, 1), write: l.newClaim(name, mutex, 1)}
+	return &RWMutex{read: l.newSpec(name, reader, 1), write: l.newSpec(name, mutex, 1)}
 }
 
 // WithTTL returns a copy of m whose leases have the given TTL, as Mutex.WithTTL does.
@@ -38,29 +38,29 @@ func (m *RWMutex) TryRLock(ctx context.Context) (*Lease, error) { return m.read.
 func (m *RWMutex) Status(ctx context.Context) (Status, error) { return m.write.status(ctx) }
 
 // A Semaphore is held by a limited number of callers. It is safe for concurrent use.
-type Semaphore struct{ claim claim }
+type Semaphore struct{ spec lockSpec }
 
 // Semaphore returns the semaphore with the given name. At most the given number of
 // callers hold it at a time. If processes pass different numbers, as during a
 // deployment, each applies its own.
 func (l *Locker) Semaphore(name string, permits int) *Semaphore {
-	c := l.newClaim(name, permit, permits)
-	if permits < 1 && c.err == nil {
-		c.err = fmt.Errorf("the number of permits is %d, must be at least 1", permits)
+	spec := l.newSpec(name, permit, permits)
+	if permits < 1 && spec.err == nil {
+		spec.err = fmt.Errorf("the number of permits is %d, must be at least 1", permits)
 	}
-	return &Semaphore{c}
+	return &Semaphore{spec}
 }
 
 // WithTTL returns a copy of s whose leases have the given TTL, as Mutex.WithTTL does.
-func (s *Semaphore) WithTTL(ttl time.Duration) *Semaphore { return &Semaphore{s.claim.withTTL(ttl)} }
+func (s *Semaphore) WithTTL(ttl time.Duration) *Semaphore { return &Semaphore{s.spec.withTTL(ttl)} }
 
 // Acquire acquires a permit. It waits as Mutex.Lock does.
-func (s *Semaphore) Acquire(ctx context.Context) (*Lease, error) { return s.claim.acquire(ctx, true) }
+func (s *Semaphore) Acquire(ctx context.Context) (*Lease, error) { return s.spec.acquire(ctx, true) }
 
 // TryAcquire acquires a permit if one is free. Otherwise it returns ErrNotAcquired.
 func (s *Semaphore) TryAcquire(ctx context.Context) (*Lease, error) {
-	return s.claim.acquire(ctx, false)
+	return s.spec.acquire(ctx, false)
 }
 
 // Status returns the current state of the semaphore.
-func (s *Semaphore) Status(ctx context.Context) (Status, error) { return s.claim.status(ctx) }
+func (s *Semaphore) Status(ctx context.Context) (Status, error) { return s.spec.status(ctx) }

@@ -10,7 +10,7 @@ const idleTime = 7 * time.Second
 func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
 
 // tick starts the timers of leases that have none, because most leases end before they need one.
-// It also refreshes the label, and calls itself again while there are live holds.
+// It also refreshes the label, and calls itself again while there are live acquisitions.
 func (l *Locker) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -19,30 +19,30 @@ func (l *Locker) tick() {
 	}
 	l.ticking = false
 	var lastExpiry time.Time // of a mutex
-	for _, h := range l.holds {
-		h.mu.Lock()
-		l.ticking = l.ticking || h.phase.isLive()
-		if h.phase.isLeased() && h.timer == nil {
-			h.scheduleLocked()
+	for _, a := range l.acquisitions {
+		a.mu.Lock()
+		l.ticking = l.ticking || a.phase.isLive()
+		if a.phase.isLeased() && a.timer == nil {
+			a.scheduleLocked()
 		}
-		if h.phase.isLeased() && h.claim.kind == mutex {
-			lastExpiry = later(lastExpiry, h.expires)
+		if a.phase.isLeased() && a.spec.kind == mutex {
+			lastExpiry = later(lastExpiry, a.expires)
 		}
-		h.mu.Unlock()
+		a.mu.Unlock()
 	}
 	l.keepLabelLocked(lastExpiry)
 	switch {
 	case l.ticking:
 		time.AfterFunc(l.tickTime, l.tick)
 	case l.idle == nil:
-		l.idle = time.AfterFunc(idleTime, l.rest)
+		l.idle = time.AfterFunc(idleTime, l.unsubscribeIfIdle)
 	default:
 		l.idle.Reset(idleTime)
 	}
 }
 
-// rest ends the subscription, unless the Locker is in use again. The next hold starts a new one.
-func (l *Locker) rest() {
+// unsubscribeIfIdle ends the subscription, unless the Locker is in use again. The next acquisition starts a new one.
+func (l *Locker) unsubscribeIfIdle() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ticking || l.stopListening == nil {

@@ -26,14 +26,14 @@ func (l *Locker) listen() {
 		return // it would subscribe on one server only, and so its waiters poll more often
 	}
 	l.run(func() {
-		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.id.String()[:half])
+		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.id.String()[:lockerIDLen])
 		defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
 		for received := range subscription.ChannelWithSubscriptions() { // it reconnects if necessary
 			switch m := received.(type) {
 			case *redis.Subscription:
 				l.catchUp(ctx)
 			case *redis.Message:
-				l.hear(m.Payload)
+				l.handleMessage(m.Payload)
 			}
 		}
 	})
@@ -52,56 +52,56 @@ func (l *Locker) catchUp(listening context.Context) {
 		q.pollAt(time.Time{})
 		q.next()
 	}
-	holds := slices.Collect(maps.Values(l.holds))
+	acquisitions := slices.Collect(maps.Values(l.acquisitions))
 	l.mu.Unlock()
-	for _, h := range holds {
-		if h.currentPhase().isLeased() {
-			l.renewSoon(h)
+	for _, a := range acquisitions {
+		if a.currentPhase().isLeased() {
+			l.renewSoon(a)
 		}
 	}
 }
 
-// hear applies a message of the scripts. It has a word, a token of this Locker and a lock key:
+// handleMessage applies a message of the scripts. It has a word, a token of this Locker and a lock key:
 //
 //	17    the token has acquired the lock, as asked by poll 17
 //	lost  the lock was taken away from the token
 //	held  others wait, and the token holds the lock
 //	poll  the work under the lock is done, so all waiters should poll
-func (l *Locker) hear(message string) {
+func (l *Locker) handleMessage(message string) {
 	parts := strings.SplitN(message, " ", 3)
-	if len(parts) != 3 || !strings.HasPrefix(parts[1], l.id.String()[:half]) || !strings.HasPrefix(parts[2], l.opts.Prefix) {
+	if len(parts) != 3 || !strings.HasPrefix(parts[1], l.id.String()[:lockerIDLen]) || !strings.HasPrefix(parts[2], l.opts.Prefix) {
 		return
 	}
 	word, token, key := parts[0], parts[1], parts[2]
 	l.mu.Lock()
-	if l.closing.Err() != nil { // holds is empty, though the locks are still held
+	if l.closing.Err() != nil { // acquisitions is empty, though the locks are still held
 		l.mu.Unlock()
 		return
 	}
-	h, q := l.holds[token], l.queues[key]
-	if h == nil && word == "held" && l.idle != nil { // late requests are still arriving
+	a, q := l.acquisitions[token], l.queues[key]
+	if a == nil && word == "held" && l.idle != nil { // late requests are still arriving
 		l.idle.Reset(idleTime)
 	}
-	waits := h != nil && h.waiter != nil && q != nil
+	waits := a != nil && a.waiter != nil && q != nil
 	if waits {
 		if word == "lost" {
-			h.waiter.lost = time.Now()
+			a.waiter.lost = time.Now()
 		}
 		if word == "lost" || word == "poll" {
 			q.pollAt(time.Time{})
 			q.next()
-		} else if n, err := strconv.Atoi(word); err == nil && n == h.waiter.poll {
+		} else if n, err := strconv.Atoi(word); err == nil && n == a.waiter.poll {
 			// Only the latest poll counts. If one is under way, its reply tells who holds the lock.
-			q.accept(h.waiter, h.waiter.polled)
+			q.accept(a.waiter, a.waiter.polled)
 		}
 	}
 	l.mu.Unlock()
 	switch {
-	case word == "lost" && h != nil && !waits:
-		h.lose("it was taken away")
-	case word != "lost" && word != "poll" && h == nil: // a request was late, and no caller wants the lock any more
-		c := &claim{locker: l, ttl: l.opts.TTL}
-		c.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
-		c.dismissLater(l.closing, false, rediscall.Secret(token))
+	case word == "lost" && a != nil && !waits:
+		a.lose("it was taken away")
+	case word != "lost" && word != "poll" && a == nil: // a request was late, and no caller wants the lock any more
+		s := &lockSpec{locker: l, ttl: l.opts.TTL}
+		s.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
+		s.releaseLater(l.closing, false, rediscall.Secret(token))
 	}
 }

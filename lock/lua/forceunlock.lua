@@ -1,4 +1,4 @@
--- unlock.lua takes the lock away from all holders.
+-- forceunlock.lua takes the lock away from all holders.
 --
 -- Returns how many there were.
 

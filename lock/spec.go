@@ -7,21 +7,21 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
-// A claim is what a caller asks for: a lock, and the right to hold it exclusively, as a reader or with a
-// permit.
-type claim struct {
+// A lockSpec is what a caller asks for: a lock, and the right to hold it exclusively, as a reader or
+// with a permit.
+type lockSpec struct {
 	locker  *Locker
 	name    string
-	keys    [4]any // strings, as prelude.lua describes them
+	keys    [4]any // They are the strings that prelude.lua describes, boxed once.
 	kind    kind
 	ttl     time.Duration
-	millis  any   // ttl, boxed once
-	permits int   // of a semaphore
-	err     error // why it cannot be acquired
-	ttlErr  error // likewise, until withTTL replaces the TTL
+	millis  any   // It is ttl in milliseconds, boxed once.
+	permits int   // A semaphore admits this many holders.
+	err     error // It says why the name or the number of permits is not valid.
+	ttlErr  error // It says why the TTL is not valid, until withTTL replaces that.
 }
 
-// A kind of holder, as the scripts call it.
+// A kind is a kind of holder, as the scripts call it.
 type kind string
 
 const (
@@ -34,50 +34,50 @@ const (
 // isShared reports whether there can be several holders.
 func (k kind) isShared() bool { return k == reader || k == permit }
 
-func (l *Locker) newClaim(name string, k kind, permits int) claim {
-	c := claim{locker: l, name: name, kind: k, permits: permits, ttl: l.opts.TTL, millis: l.ttl, err: checkName(name)}
-	if c.err == nil {
-		c.setKeys(l.opts.Prefix, name)
+func (l *Locker) newSpec(name string, k kind, permits int) lockSpec {
+	s := lockSpec{locker: l, name: name, kind: k, permits: permits, ttl: l.opts.TTL, millis: l.ttl, err: checkName(name)}
+	if s.err == nil {
+		s.setKeys(l.opts.Prefix, name)
 	}
-	return c
+	return s
 }
 
 // setKeys sets the keys that prelude.lua describes. It builds them in one piece, because every call
 // of Locker.Mutex does this.
-func (c *claim) setKeys(prefix, name string) {
+func (s *lockSpec) setKeys(prefix, name string) {
 	of := func(kind string) string { return companion(prefix, kind, name) }
-	c.keys = [...]any{prefix + name, of("queue"), of("waiters"), of("holders")}
+	s.keys = [...]any{prefix + name, of("queue"), of("waiters"), of("holders")}
 }
 
-func (c *claim) key() string { return c.keys[0].(string) }
+func (s *lockSpec) key() string { return s.keys[0].(string) }
 
 // ready returns why the lock cannot be used, if so.
-func (c *claim) ready() error {
-	if err := cmp.Or(c.err, c.ttlErr); err != nil {
+func (s *lockSpec) ready() error {
+	if err := cmp.Or(s.err, s.ttlErr); err != nil {
 		return err
 	}
-	if c.locker.closing.Err() != nil {
+	if s.locker.closing.Err() != nil {
 		return ErrClosed
 	}
 	return nil
 }
 
-func (c *claim) failed(op string, err error) error { return &opError{op, c.name, err} }
+func (s *lockSpec) failed(op string, err error) error { return &opError{op, s.name, err} }
 
-// withTTL returns a copy of c with another TTL.
-func (c *claim) withTTL(ttl time.Duration) claim {
-	changed := *c
+// withTTL returns a copy of s with another TTL.
+func (s *lockSpec) withTTL(ttl time.Duration) lockSpec {
+	changed := *s
 	changed.ttl, changed.millis = ttl.Truncate(time.Millisecond), ttl.Milliseconds()
 	changed.ttlErr = checkTime("the TTL", ttl)
 	return changed
 }
 
 // firstLease returns for how long Redis reserves the lock for a waiter whose turn has come.
-func (c *claim) firstLease() time.Duration { return min(max(c.ttl, minFirstLease), maxFirstLease) }
+func (s *lockSpec) firstLease() time.Duration { return min(max(s.ttl, minFirstLease), maxFirstLease) }
 
 // maxOutage returns for how long a waiter outlasts failures of Redis. Like the time limit of every
 // other call, it does not depend on WithTTL.
-func (c *claim) maxOutage() time.Duration { return max(c.locker.opts.TTL, maxFirstLease) }
+func (s *lockSpec) maxOutage() time.Duration { return max(s.locker.opts.TTL, maxFirstLease) }
 
 // maxName is the greatest length of a name, and of an ID of a Once, in bytes.
 const maxName = 64 << 10

@@ -1,4 +1,4 @@
--- revoke.lua releases a mutex for a caller that has only its token, and tells the holder's process.
+-- releasebytoken.lua releases a mutex for a caller that has only its token, and tells the holder's process.
 --
 -- ARGV[2]...  the token, and those that a failed adoption may have put in its place
 --

@@ -1,4 +1,4 @@
--- forget.lua deletes the record of finished work. It runs without the prelude.
+-- deletedone.lua deletes the record of finished work. It runs without the prelude.
 --
 -- KEYS[1]  the lock
 -- KEYS[2]  the outcome
