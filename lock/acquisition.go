@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
@@ -238,7 +239,7 @@ func (a *acquisition) deadline() time.Time {
 }
 
 func (a *acquisition) name() string  { return a.spec.name }
-func (a *acquisition) id() string    { return leaseID(a.token()) }
+func (a *acquisition) id() string    { return lockfmt.LeaseID(a.token()) }
 func (a *acquisition) token() string { return string(a.secret) }
 
 // blocks reports whether a caller that asks for s may have to wait for this acquisition. A reader does

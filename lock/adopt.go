@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
@@ -39,7 +40,7 @@ func (m *Mutex) Release(ctx context.Context, token string) error {
 	switch {
 	case err != nil:
 		err = s.failed("release", err)
-		l.observe(ctx, Event{Kind: Failed, Name: s.name, ID: leaseID(token), Err: err})
+		l.observe(ctx, Event{Kind: Failed, Name: s.name, ID: lockfmt.LeaseID(token), Err: err})
 		return err
 	case !held:
 		return s.failed("release", errWrongToken)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 )
 
 const (
@@ -30,11 +32,6 @@ type labelState struct {
 	stored bool      // the key may exist
 	covers time.Time // the latest write was for leases that expire before this time
 	due    time.Time // of the next write
-}
-
-// labelKey returns the key of the label of the Locker that has made a token.
-func (l *Locker) labelKey(token string) string {
-	return l.opts.Prefix + "~label:" + token[:lockerIDLen]
 }
 
 // keepLabelLocked makes the label outlast a lease that expires at the given time. So the label of a
@@ -77,13 +74,13 @@ func (l *Locker) dropLabel() {
 
 // labelOf returns the label of the Locker that has made a token, or "" if it is unknown.
 func (l *Locker) labelOf(ctx context.Context, token string) string {
-	own := l.id.String()
+	id, ok := lockfmt.LockerID(token)
 	switch {
-	case len(token) != len(own): // another library holds the lock
+	case !ok: // Another library holds the lock.
 		return ""
-	case token[:lockerIDLen] == own[:lockerIDLen]:
+	case id == l.shortID():
 		return l.opts.Label
 	}
-	label, _ := l.getLabel(ctx, token)
+	label, _ := command(ctx, l.background, "get", lockfmt.LabelKey(l.opts.Prefix, id))
 	return label
 }

@@ -2,8 +2,6 @@ package lock
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -130,9 +128,3 @@ func (l *Lease) String() string {
 
 // GoString returns the same as String.
 func (l *Lease) GoString() string { return l.String() }
-
-// leaseID returns the ID of the lease with the given token.
-func leaseID(token string) string {
-	sum := sha256.Sum256([]byte(token))
-	return hex.EncodeToString(sum[:6])
-}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 )
 
 // A Once keeps several processes from doing the same work. It is safe for concurrent
@@ -133,9 +135,6 @@ func (o *Once) Forget(ctx context.Context, id string) error {
 	return nil
 }
 
-// oncePrefix follows Options.Prefix in the keys of a Once.
-const oncePrefix = "~once:"
-
 // spec returns the lock for the piece of work with the given ID. No mutex has its key.
 func (o *Once) spec(id string) (*lockSpec, error) {
 	switch {
@@ -152,7 +151,7 @@ func (o *Once) spec(id string) (*lockSpec, error) {
 		return nil, err
 	}
 	s := &lockSpec{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}
-	s.setKeys(o.locker.opts.Prefix, oncePrefix+s.name)
+	s.setKeys(o.locker.opts.Prefix, lockfmt.OncePrefix+s.name)
 	return s, nil
 }
 
@@ -160,7 +159,8 @@ func (o *Once) spec(id string) (*lockSpec, error) {
 const maxResult = 1 << 20
 
 // An outcome is a result as Redis stores it: "=" and its bytes, or "!" and its length if it is too
-// large. An empty outcome stands for no bytes and needs no key.
+// large. So "=order 7" is the result "order 7", and "!2097152" stands for one of 2 MiB. An empty
+// outcome stands for no bytes and needs no key.
 type outcome string
 
 func newOutcome(result []byte) outcome {

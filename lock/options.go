@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
@@ -69,7 +70,7 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	opts := *o
 	if !opts.NoPrefix {
-		opts.Prefix = cmp.Or(opts.Prefix, "lock:")
+		opts.Prefix = cmp.Or(opts.Prefix, lockfmt.DefaultPrefix)
 	} else if opts.Prefix != "" {
 		return opts, fmt.Errorf("Options.Prefix is %q, must be empty with Options.NoPrefix", opts.Prefix)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
@@ -45,8 +46,8 @@ func (l *Locker) newSpec(name string, k kind, permits int) lockSpec {
 // setKeys sets the keys that prelude.lua describes. It builds them in one piece, because every call
 // of Locker.Mutex does this.
 func (s *lockSpec) setKeys(prefix, name string) {
-	of := func(kind string) string { return companion(prefix, kind, name) }
-	s.keys = [...]any{prefix + name, of("queue"), of("waiters"), of("holders")}
+	of := func(kind string) string { return lockfmt.Companion(prefix, kind, name) }
+	s.keys = [...]any{prefix + name, of(lockfmt.Queue), of(lockfmt.Waiters), of(lockfmt.Holders)}
 }
 
 func (s *lockSpec) key() string { return s.keys[0].(string) }
@@ -89,16 +90,4 @@ func checkName(name string) error {
 		return markedError{err, ErrInvalidName}
 	}
 	return nil
-}
-
-// companion returns the companion key of the given kind of the lock prefix + name.
-func companion(prefix, kind, name string) string {
-	if prefix != "" {
-		return rediskey.Companion(prefix, kind, name)
-	}
-	before, after := rediskey.Tag(name)
-	if before == "" {
-		before = ":" // or the names "a" and "{a}" would share their companions
-	}
-	return "~" + kind + ":" + before + name + after
 }

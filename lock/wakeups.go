@@ -26,7 +26,7 @@ func (l *Locker) listen() {
 		return // it would subscribe on one server only, and so its waiters poll more often
 	}
 	l.run(func() {
-		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.id.String()[:lockerIDLen])
+		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.shortID())
 		defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
 		for received := range subscription.ChannelWithSubscriptions() { // it reconnects if necessary
 			switch m := received.(type) {
@@ -69,7 +69,7 @@ func (l *Locker) catchUp(listening context.Context) {
 //	poll  the work under the lock is done, so all waiters should poll
 func (l *Locker) handleMessage(message string) {
 	parts := strings.SplitN(message, " ", 3)
-	if len(parts) != 3 || !strings.HasPrefix(parts[1], l.id.String()[:lockerIDLen]) || !strings.HasPrefix(parts[2], l.opts.Prefix) {
+	if len(parts) != 3 || !strings.HasPrefix(parts[1], l.shortID()) || !strings.HasPrefix(parts[2], l.opts.Prefix) {
 		return
 	}
 	word, token, key := parts[0], parts[1], parts[2]
