@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 )
 
@@ -40,6 +42,17 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 // those 5 seconds, and a permanent refusal such as NOPERM at once. Do then logs the
 // failure and returns nil, and a later call does the work again.
 func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
+	return o.do(ctx, id, true, fn)
+}
+
+// TryDo is like Do, but does not wait. While the work runs elsewhere, it returns an error
+// that matches ErrNotAcquired. That work may still fail, so the error does not mean that
+// it is done. For finished work TryDo returns false and nil, as Do does.
+func (o *Once) TryDo(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
+	return o.do(ctx, id, false, fn)
+}
+
+func (o *Once) do(ctx context.Context, id string, wait bool, fn func(context.Context) error) (called bool, err error) {
 	s, err := o.spec(id)
 	if err != nil {
 		return false, &opError{"do", o.name, err}
@@ -47,7 +60,7 @@ func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error
 	if fn == nil {
 		return false, errNil
 	}
-	lease, err := s.acquire(ctx, true)
+	lease, err := s.acquire(ctx, wait)
 	if errors.Is(err, errDone) {
 		return false, nil
 	}
@@ -133,6 +146,39 @@ func (o *Once) Forget(ctx context.Context, id string) error {
 		return s.failed("forget", err)
 	}
 	return nil
+}
+
+// A OnceStatus describes one piece of work at one moment. If it is neither running nor
+// done, it has not begun, has failed, or has been forgotten.
+type OnceStatus struct {
+	Running bool // A process is doing the work, or has crashed less than a TTL ago.
+	Done    bool // The work has succeeded, and Redis still remembers that.
+
+	// Label is the Options.Label of the process that is doing the work. Like Status.Label,
+	// it can be empty in the first 200 ms. It is empty unless Running is set.
+	Label string `json:",omitempty"`
+}
+
+// Status returns the state of the work with the given ID, and changes nothing. Reading
+// the label of another Locker takes a second round trip.
+func (o *Once) Status(ctx context.Context, id string) (OnceStatus, error) {
+	s, err := o.spec(id)
+	if err != nil {
+		return OnceStatus{}, &opError{"status of", o.name, err}
+	}
+	var value string
+	if err = s.ready(); err == nil {
+		value, err = command(ctx, o.locker.client, "get", s.key())
+	}
+	switch {
+	case err == redis.Nil:
+		return OnceStatus{}, nil
+	case err != nil:
+		return OnceStatus{}, s.failed("status of", err)
+	case value == lockfmt.Done:
+		return OnceStatus{Done: true}, nil
+	}
+	return OnceStatus{Running: true, Label: o.locker.labelOf(ctx, value)}, nil
 }
 
 // spec returns the lock for the piece of work with the given ID. No mutex has its key.

@@ -38,8 +38,9 @@ type Options struct {
 	// less likely to lose the lock, but still can. The default is 0.
 	Replicas int
 
-	// Label tells operators who holds a mutex: see Status.Label. It has at most 1024 bytes.
-	// The default is the host name and the process ID, such as "web-3:4711".
+	// Label tells operators who holds a mutex or does the work of a Once: see Status.Label.
+	// It has at most 1024 bytes. The default is the host name and the process ID, such as
+	// "web-3:4711".
 	Label string
 
 	// Observe, if not nil, is called for every event. It must not block. With or without it,

@@ -18,14 +18,14 @@ func (l *Locker) tick() {
 		return
 	}
 	l.ticking = false
-	var lastExpiry time.Time // of a mutex
+	var lastExpiry time.Time // Only mutexes and the work of a Once show a label.
 	for _, a := range l.acquisitions {
 		a.mu.Lock()
 		l.ticking = l.ticking || a.phase.isLive()
 		if a.phase.isLeased() && a.timer == nil {
 			a.scheduleLocked()
 		}
-		if a.phase.isLeased() && a.spec.kind == mutex {
+		if a.phase.isLeased() && !a.spec.kind.isShared() {
 			lastExpiry = later(lastExpiry, a.expires)
 		}
 		a.mu.Unlock()

@@ -130,6 +130,10 @@ func useShared(c *calls, rw *lock.RWMutex, s *lock.Semaphore, name string) {
 func useOnce(c *calls, o *lock.Once, id string) {
 	_, err := o.Do(c.ctx, id, func(context.Context) error { return nil })
 	c.did("Once.Do", err)
+	_, err = o.TryDo(c.ctx, id, func(context.Context) error { return nil })
+	c.did("Once.TryDo", err)
+	_, err = o.Status(c.ctx, id)
+	c.did("Once.Status", err)
 	c.did("Once.Forget", o.Forget(c.ctx, id))
 	for range 2 { // stores, then reads
 		_, _, err = o.Result(c.ctx, id, func(context.Context) ([]byte, error) { return []byte("result"), nil })
