@@ -10,7 +10,7 @@ import (
 // given twice is acquired once, with the longer TTL. Each lock has its full TTL when the
 // call returns. The lease is lost if one of the locks is lost. MaxHold counts for each
 // lock from when it was acquired. If one is lost while All waits for another, All
-// begins again.
+// begins again. The lease has no fencing token.
 func All(mutexes ...*Mutex) AcquireFunc {
 	return func(ctx context.Context) (*Lease, error) {
 		mutexes, err := distinct(mutexes)

@@ -14,7 +14,12 @@ import (
 // Majority returns an AcquireFunc that acquires more than half of the given mutexes. The
 // lease is lost if no more than half of them are held. Pass mutexes of the same name on
 // independent Redis servers, and the lock stays available while most of them do. This is
-// the Redlock algorithm.
+// the Redlock algorithm. The lease has no fencing token.
+//
+// Callers do not queue: they try again every 50 to 150 ms. A server that begins to hang can
+// delay them once, by a second. A server 150 ms away still votes, but slows a contended
+// lock about tenfold. One beyond 280 ms can miss its first votes, because a vote must end
+// within a second, including the handshake of a new connection.
 func Majority(mutexes ...*Mutex) AcquireFunc {
 	return func(ctx context.Context) (*Lease, error) {
 		mutexes, err := distinct(mutexes)

@@ -36,7 +36,9 @@ func (m *Mutex) Status(ctx context.Context) (Status, error) {
 	return status, err
 }
 
-// ForceUnlock takes the lock away from its holder. It is meant for operators.
+// ForceUnlock takes the lock away from its holder, and cancels the holder's context at once.
+// It is meant for operators. If the key is deleted in another way, a holder that can reach
+// Redis notices within one TTL.
 func (m *Mutex) ForceUnlock(ctx context.Context) error {
 	err := m.spec.ready()
 	if err == nil {

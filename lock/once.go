@@ -23,7 +23,8 @@ type Once struct {
 }
 
 // Once returns the Once with the given name, such as "report" or "webhook". It
-// remembers for the duration keep what has been done.
+// remembers for the duration keep what has been done. If the name is empty or contains a
+// colon, its methods return an error.
 func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, name, keep} }
 
 // Do calls fn, unless a call with the same ID has already succeeded. It reports whether

@@ -17,17 +17,21 @@ type Options struct {
 
 	// NoPrefix makes the key of a lock exactly its name, so that a Mutex excludes programs
 	// that lock the same key with redsync or redislock. Prefix must be empty.
+	//
+	// Those programs announce no release, so a waiter behind one polls every 100 ms. They do
+	// not join the queue either: while a lock always has waiters here, they never get it.
 	NoPrefix bool
 
 	// TTL is how long a lock stays held after its holder has crashed. The default is 10
-	// seconds. If that process also waited for the lock, it can take 5 seconds, even
-	// with a shorter TTL. Mutex.WithTTL sets another TTL for one lock.
+	// seconds. Mutex.WithTTL sets another TTL for one lock. If the crashed process also had
+	// waiters queued, recovery can take up to 5 seconds, even with a shorter TTL.
 	//
 	// If Redis does not reply, calls fail after this TTL, or after a second if that is
 	// longer.
 	TTL time.Duration
 
-	// NoRenew disables renewal: each lease expires after the TTL.
+	// NoRenew disables renewal: each lease expires after the TTL. This also applies to the
+	// work of a Once and the terms of Lead.
 	NoRenew bool
 
 	// MaxHold is how long a lease is renewed at most, so that a stuck holder does not

@@ -41,8 +41,11 @@ func (m *RWMutex) Status(ctx context.Context) (Status, error) { return m.write.s
 type Semaphore struct{ spec lockSpec }
 
 // Semaphore returns the semaphore with the given name. At most the given number of
-// callers hold it at a time. If processes pass different numbers, as during a
-// deployment, each applies its own.
+// callers hold it at a time.
+//
+// If processes pass different numbers, as during a deployment, a caller enters only while
+// there are fewer holders than its own number. All share one queue, so a waiter with a
+// small number holds up those behind it. Passing it would starve it.
 func (l *Locker) Semaphore(name string, permits int) *Semaphore {
 	spec := l.newSpec(name, permit, permits)
 	if permits < 1 && spec.err == nil {
