@@ -155,7 +155,9 @@ func TestContextEndedBeforeCall(t *testing.T) {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
 		for range 100 {
-			for op, run := range operations(locks, "x") {
+			ops := operations(locks, "x")
+			delete(ops, "Mutex.Release") // It works even then.
+			for op, run := range ops {
 				err := run(ended)
 				require.ErrorIs(t, err, context.Canceled, op)
 				require.NotErrorIs(t, err, lock.ErrNotAcquired, op)

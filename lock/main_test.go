@@ -3,6 +3,7 @@ package lock_test
 import (
 	"context"
 	"flag"
+	"strings"
 	"testing"
 	"time"
 
@@ -166,4 +167,14 @@ func channels(t testing.TB, c *redis.Client, pattern string) []string {
 	channels, err := c.PubSubChannels(ctx, pattern).Result()
 	require.NoError(t, err)
 	return channels
+}
+
+// logged returns how many records of the log contain the text.
+func logged(log *redistest.Log, text string) (n int) {
+	for _, line := range log.Lines() {
+		if strings.Contains(line, text) {
+			n++
+		}
+	}
+	return n
 }

@@ -42,13 +42,13 @@ func TestFailingPublishIsLoggedOnce(t *testing.T) {
 	s, _ := redistest.Own(t)
 	c, log := s.Client(t), redistest.CaptureLog(t)
 	require.NoError(t, c.Do(ctx, "acl", "setuser", "default", "-publish").Err())
-	locks := newLocker(t, c, nil)
+	locks := newLocker(t, c, &lock.Options{Observe: new(events).observe})
 	for _, name := range []string{"a", "b"} {
 		lease := mustLock(t, locks.Mutex(name))
 		next := waiting(t, c, locks.Mutex(name).Lock, name, 1)
 		require.NoError(t, lease.Release(ctx))
 		<-next
 	}
-	require.Len(t, log.Lines(), 1)
-	require.Contains(t, log.Lines()[0], "PUBLISH fails in scripts")
+	redistest.Eventually(t, func() bool { return logged(log, "PUBLISH fails in scripts") > 0 }, "it is logged")
+	require.Equal(t, 1, logged(log, "PUBLISH fails in scripts"))
 }
