@@ -1,0 +1,126 @@
+// Package memredis provides an empty Redis inside the process, for tests, examples and local
+// development. It runs [miniredis] and opens no socket.
+//
+//	rdb := memredis.New() // in production: redispatterns.Connect
+//	defer rdb.Close()
+//
+// Keys expire on time and never early, and their values are freed even if nobody reads them again.
+// In a [testing/synctest] bubble the server shares the bubble's clock, so time.Sleep advances every
+// TTL and window exactly, and takes no real time.
+//
+// # Not for production
+//
+// The data ends with the process, and no other process can see it. miniredis remembers the name of
+// every key that it ever had, so memory grows without bound. And it is slow.
+//
+// [miniredis]: https://pkg.go.dev/github.com/alicebob/miniredis/v2
+package memredis
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"syscall"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/redispatterns/redispatterns/internal/memconn"
+)
+
+// A Client is a go-redis client with a server of its own. Every package of this module accepts it,
+// and other libraries take its field Client. It is safe for concurrent use.
+type Client struct {
+	*redis.Client
+	link *link
+}
+
+// poolSize is so large that no call waits for a connection. go-redis shares the timers of such waits
+// between all clients, and a timer that crosses the border of a synctest bubble ends the program.
+const poolSize = 10_000
+
+// New starts an empty server and returns its client. The caller must call [Client.Close].
+//
+// With [testing/synctest], call New and Close inside the bubble.
+func New() *Client {
+	l := &link{server: newServer()}
+	return &Client{link: l, Client: redis.NewClient(&redis.Options{
+		Addr:    "memredis:0", // only a label: nothing can listen on port 0
+		Dialer:  l.dial,
+		Limiter: l,
+
+		ContextTimeoutEnabled: true,
+		ReadTimeout:           -1, // a slow machine or a debugger is no outage
+		MaxRetries:            -1, // only SetDown and Close make a command fail
+		DialerRetries:         1,
+
+		PoolSize:         poolSize,
+		PipelinePoolSize: -1,
+		ConnMaxIdleTime:  -1,
+		ReadBufferSize:   4 << 10,
+		WriteBufferSize:  4 << 10,
+
+		DisableIdentity:          true,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+	})}
+}
+
+// SetDown begins or ends a simulated outage. While the server is down, commands fail at once with
+// "connection refused" and are not executed. Subscriptions and blocking commands lose their
+// connections, and a call that is under way may lose its reply.
+//
+// The server keeps its data, and TTLs keep running. After SetDown(false) the first command succeeds,
+// however many have failed.
+func (c *Client) SetDown(down bool) { c.link.gate.SetShut(down) }
+
+// Close closes the client and stops the server, whose data is lost. It waits for the server's
+// goroutines to end. Close whatever uses the client first, such as a lock.Locker.
+func (c *Client) Close() error {
+	err := c.Client.Close()
+	c.link.close()
+	return err
+}
+
+// A link is the way from the client to the server.
+//
+// It simulates an outage as a [redis.Limiter], which refuses a command before the pool sees it. If
+// dials failed instead, the pool would go on refusing calls for up to a second after the outage.
+type link struct {
+	server *server
+	gate   memconn.Gate
+
+	mu     sync.Mutex // keeps a new connection from slipping past close
+	closed bool
+}
+
+// Allow refuses a command during an outage. The error is that of a dial, which tells the caller that
+// nothing was sent.
+func (l *link) Allow() error {
+	if l.gate.IsShut() {
+		return &net.OpError{Op: "dial", Net: "memredis", Err: fmt.Errorf("%w (SetDown)", syscall.ECONNREFUSED)}
+	}
+	return nil
+}
+
+// ReportResult completes [redis.Limiter].
+func (l *link) ReportResult(error) {}
+
+func (l *link) dial(context.Context, string, string) (net.Conn, error) {
+	if err := l.Allow(); err != nil { // go-redis does not ask its Limiter before it subscribes
+		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return nil, redis.ErrClosed
+	}
+	return memconn.Dial(l.server.commands, &l.gate), nil
+}
+
+func (l *link) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	l.server.close()
+}
