@@ -1,4 +1,6 @@
-// Package script runs Lua scripts with typed replies, and sends their source if Redis lacks it.
+// Package script assembles Lua scripts from their files and runs them with typed replies. It sends a
+// script's source only if Redis lacks it, and leaves retries and timeouts to rediscall, the only
+// package of this module that it imports.
 package script
 
 import (
@@ -17,6 +19,7 @@ import (
 type Script struct {
 	source, sha any // strings, boxed once
 	repeatable  bool
+	refused     func(error) bool // see NoWait
 }
 
 // New returns a script whose source consists of the given parts: a prelude with shared functions, for
@@ -30,7 +33,21 @@ func New(parts ...string) *Script {
 
 // NoRetry returns a copy of s that is not repeated if it may have been executed. In that case
 // rediscall.IsUnknown reports true for the error.
-func (s *Script) NoRetry() *Script { return &Script{source: s.source, sha: s.sha} }
+func (s *Script) NoRetry() *Script {
+	once := *s
+	once.repeatable = false
+	return &once
+}
+
+// NoWait returns a copy of s that does not wait for a moving slot. Redis Cluster refuses a call with
+// several keys until all of them have moved, and for the whole move if one of them does not exist. If
+// refused reports true for the error of such a call, that error is returned at once, so that the caller
+// can try fewer keys. A call with one key waits as usual.
+func (s *Script) NoWait(refused func(error) bool) *Script {
+	impatient := *s
+	impatient.refused = refused
+	return &impatient
+}
 
 // Keys are the keys of a script. They are boxed, so that a caller can build them once.
 type Keys []any
@@ -66,6 +83,16 @@ func (s *Script) Strings(ctx context.Context, c *rediscall.Client, n int, keys K
 	return sized(cmd.Val(), n)
 }
 
+// Value runs the script and returns its reply as redis.Cmd does. It is for replies of mixed types; the
+// other methods allocate less.
+func (s *Script) Value(ctx context.Context, c *rediscall.Client, keys Keys, args ...any) (any, error) {
+	cmd, err := run(ctx, c, s, redis.NewCmd, keys, args)
+	if err != nil {
+		return nil, err
+	}
+	return cmd.Val(), nil
+}
+
 func sized[T any](reply []T, n int) ([]T, error) {
 	if n != AnyLength && len(reply) != n {
 		return nil, fmt.Errorf("the script returned %d values, not %d", len(reply), n)
@@ -88,6 +115,7 @@ func run[C redis.Cmder](
 	if len(keys) > 0 {
 		key = keys[0].(string)
 	}
+	noWait := s.refused != nil && len(keys) > 1
 	attempt := func(ctx context.Context) (C, error) {
 		cmd := newCmd(ctx, all...)
 		err := c.Process(ctx, cmd)
@@ -97,10 +125,21 @@ func run[C redis.Cmder](
 			err = c.Process(ctx, cmd)
 			all[0], all[1] = "evalsha", s.sha
 		}
+		if err != nil && noWait && s.refused(err) {
+			cmd.SetErr(err) // The command carries the refusal past rediscall, which would retry.
+			return cmd, nil
+		}
 		return cmd, err
 	}
+	var cmd C
+	var err error
 	if s.repeatable {
-		return rediscall.Repeat(ctx, c, key, attempt)
+		cmd, err = rediscall.Repeat(ctx, c, key, attempt)
+	} else {
+		cmd, err = rediscall.RepeatUnexecuted(ctx, c, key, attempt)
 	}
-	return rediscall.RepeatUnexecuted(ctx, c, key, attempt)
+	if err == nil && noWait {
+		err = cmd.Err()
+	}
+	return cmd, err
 }

@@ -54,6 +54,10 @@ func TestTypedReplies(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 3, n)
 
+		value, err := script.New("return {1, 'a'}").Value(ctx, c, keys)
+		require.NoError(t, err)
+		require.Equal(t, []any{int64(1), "a"}, value)
+
 		_, err = four.Int(ctx, c, keys, 1)
 		require.Error(t, err, "a table is not an integer")
 		_, err = script.New("return redis.error_reply('MINE x')").Int(ctx, c, keys)
@@ -76,6 +80,40 @@ func TestScriptFlush(t *testing.T) {
 				require.EqualValues(t, i+1, got)
 				require.Equal(t, []string{"evalsha", "eval"}, n.Commands())
 			}
+		})
+	}
+}
+
+func TestNoWait(t *testing.T) {
+	t.Parallel()
+	// The script answers its first call as a moving slot does, and returns the number of calls.
+	moving := script.New(`local calls = redis.call('INCR', KEYS[1])
+		redis.call('PEXPIRE', KEYS[1], 60000)
+		return calls == 1 and redis.error_reply('TRYAGAIN the slot is moving') or calls`)
+	never := func(error) bool { return false }
+	for name, tt := range map[string]struct {
+		script  *script.Script
+		keys    int
+		refused bool
+	}{
+		"without the option": {moving, 2, false},
+		"several keys":       {moving.NoWait(redis.IsTryAgainError), 2, true},
+		"before NoRetry":     {moving.NoWait(redis.IsTryAgainError).NoRetry(), 2, true},
+		"after NoRetry":      {moving.NoRetry().NoWait(redis.IsTryAgainError), 2, true},
+		"one key":            {moving.NoWait(redis.IsTryAgainError), 1, false},
+		"another error":      {moving.NoWait(never), 2, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, ctx := client(t, redistest.Real(t).Client(t)), context.Background()
+			keys := script.Keys{redistest.ID(), redistest.ID()}[:tt.keys]
+			if tt.refused {
+				_, err := tt.script.Int(ctx, c, keys)
+				require.True(t, redis.IsTryAgainError(err), "%v", err)
+				require.False(t, rediscall.IsUnknown(err))
+			}
+			calls, err := tt.script.Int(ctx, c, keys)
+			require.NoError(t, err)
+			require.EqualValues(t, 2, calls)
 		})
 	}
 }
