@@ -1,4 +1,4 @@
-package redispatterns
+package connect
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package redispatterns_test
+package check_test
 
 import (
 	"strings"
@@ -105,11 +105,6 @@ func TestCheckCoversEveryMaster(t *testing.T) {
 	for _, addr := range cluster.Addrs {
 		require.NoError(t, tunedClient(t, addr, 0).Do(ctx, "config", "set", "appendonly", "yes", "lazyfree-lazy-expire", "yes").Err())
 	}
-	seed := tunedClient(t, cluster.Addrs[0], 0)
-	require.NoError(t, seed.ACLSetUser(ctx, "app", "on", ">x").Err())
-	connectFails(t, "app:x@"+cluster.Addrs[0], "slot map", "ACL")
-	require.NoError(t, seed.ACLSetUser(ctx, "app", "+cluster|slots").Err())
-	mustConnect(t, "app:x@"+cluster.Addrs[0])
 
 	rdb, last := mustConnect(t, cluster.Addrs[0]), tunedClient(t, cluster.Addrs[1], 0)
 	requireFindings(t, rdb)

@@ -1,4 +1,4 @@
-package topology
+package connect
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 const (
@@ -15,9 +17,11 @@ const (
 	roleSlack   = 50 * time.Millisecond // how long a caller waits for the answer, beyond two round trips
 )
 
-// LeaveDemoted makes c close connections whose server has become a replica. go-redis does so only
+// leaveDemoted makes c close connections whose server has become a replica. go-redis does so only
 // after a refused write, so a process that only reads would stay on a demoted primary.
-func LeaveDemoted(c *redis.Client) { c.AddHook(&roleWatch{client: c, began: time.Now()}) }
+func leaveDemoted(c *redis.Client, round time.Duration) {
+	c.AddHook(&roleWatch{client: c, began: time.Now(), period: round})
+}
 
 // A roleWatch is a hook that now and then sends HELLO after a call. The pool hands out the connection
 // that came back last, so HELLO takes the one that the call has used. One answer does not stand for
@@ -26,6 +30,7 @@ func LeaveDemoted(c *redis.Client) { c.AddHook(&roleWatch{client: c, began: time
 type roleWatch struct {
 	client *redis.Client
 	began  time.Time
+	period time.Duration
 	calls  atomic.Int32 // under way
 	round  atomic.Int64
 	asked  atomic.Int32 // in this round
@@ -70,7 +75,7 @@ func (w *roleWatch) around(ctx context.Context, call func() error) error {
 }
 
 func (w *roleWatch) isDue(now time.Duration, calls int32) bool {
-	round := int64(now / roleRound)
+	round := int64(now / w.period)
 	if last := w.round.Load(); round > last && w.round.CompareAndSwap(last, round) {
 		w.asked.Store(0)
 	}
@@ -101,10 +106,10 @@ func (w *roleWatch) ask(ctx context.Context, patience time.Duration) {
 func (w *roleWatch) closeIfDemoted(ctx context.Context) bool {
 	conn := w.client.Conn()
 	defer conn.Close()
-	if fields, _ := Fields(ctx, conn, "hello"); !identityOf(fields).Replica {
+	if replica, _ := topology.IsReplica(ctx, conn); !replica {
 		return false
 	}
-	_, _ = do(ctx, conn, "quit")
-	_, _ = do(ctx, conn, "hello") // fails, so the connection does not return to the pool
+	_ = conn.Do(ctx, "quit")
+	_ = conn.Do(ctx, "hello") // fails, so the connection does not return to the pool
 	return true
 }
