@@ -12,7 +12,8 @@ import (
 //
 // Each call keeps its own deadline and its own error. Hooks see each command with its caller's
 // context, whether they are added before or after Batch. If a connection breaks, all calls that
-// shared it lose their replies, as a single call would without Batch.
+// shared it lose their replies, as a single call would without Batch. With the experimental
+// client-side cache of go-redis, some calls that were never sent are also reported as ErrNoReply.
 //
 // The client must come from [Connect], or be or embed a *redis.Client, *redis.ClusterClient or
 // *redis.Ring. Batch returns an error for any other. It sends nothing to Redis and may be called

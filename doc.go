@@ -8,6 +8,7 @@
 //
 // This package has the [Client] that all four use. [Connect] creates one from a URL, [Check]
 // reports unsafe settings of client and server, and [Batch] lets concurrent calls share round
-// trips. Guides for common tasks are at
+// trips. For tests and local runs, [github.com/redispatterns/redispatterns/memredis] has a client
+// that needs no server. Guides for common tasks are at
 // https://github.com/redispatterns/redispatterns#documentation.
 package redispatterns

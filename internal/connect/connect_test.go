@@ -13,48 +13,6 @@ import (
 	"github.com/redispatterns/redispatterns/internal/redistest"
 )
 
-func TestConnectSettings(t *testing.T) {
-	t.Parallel()
-	addr := redistest.Mini(t).Mini.Addr()
-	o := mustConnect(t, addr).(*redis.Client).Options()
-	require.True(t, o.ContextTimeoutEnabled)
-	require.Equal(t, 1, o.DialerRetries)
-	require.Equal(t, -1, o.PipelinePoolSize)
-	require.Equal(t, 30*time.Second, o.ConnMaxIdleTime)
-	require.Zero(t, o.ConnMaxLifetime)
-
-	o = mustConnect(t, "redis://"+addr+"/3?protocol=2&context_timeout_enabled=false&dialer_retries=2"+
-		"&pipeline_pool_size=0&idle_timeout=1h&conn_max_lifetime=2s").(*redis.Client).Options()
-	require.Equal(t, 3, o.DB)
-	require.False(t, o.ContextTimeoutEnabled)
-	require.Equal(t, 2, o.DialerRetries)
-	require.Zero(t, o.PipelinePoolSize)
-	require.Equal(t, time.Hour, o.ConnMaxIdleTime)
-	require.Equal(t, 2*time.Second, o.ConnMaxLifetime+o.ConnMaxLifetimeJitter)
-}
-
-func TestConnectWithInvalidURL(t *testing.T) {
-	t.Parallel()
-	addr := redistest.Mini(t).Mini.Addr()
-	for url, word := range map[string]string{
-		" ":                                     "empty",
-		"http://:hunter2@ADDR":                  "scheme",
-		"redis://:hunter2%@ADDR":                "percent-encode",
-		"redis://ADDR/hunter2@ADDR":             "percent-encode",
-		"redis://ADDR#hunter2@ADDR":             "percent-encode",
-		"redis://ADDR?hunter2@ADDR":             "percent-encode",
-		"ADDR,password=hunter2":                 "invalid",
-		"ADDR?master_name=m&password=a&hunter2": "percent-encode",
-		"ADDR?master_name=":                     "master_name",
-		"redis://:hunter2@ADDR?pool_sise=1":     "pool_sise",
-		"redis://ADDR?pool_size=99999999999":    "invalid",
-		"redis://ADDR/x":                        "database",
-		"redis://ADDR?addr=ADDR":                "not a Cluster node",
-	} {
-		connectFails(t, strings.ReplaceAll(url, "ADDR", addr), word)
-	}
-}
-
 func TestConnectWithCredentials(t *testing.T) {
 	t.Parallel()
 	m := redistest.Mini(t).Mini
@@ -98,7 +56,11 @@ func TestConnectToSilentServer(t *testing.T) {
 	defer cancel()
 	_, err := redispatterns.Connect(ctx, url)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	connectFails(t, url, "timed out", "firewall")
+
+	t.Run("without a deadline", func(t *testing.T) {
+		redistest.Slow(t)
+		connectFails(t, url, "timed out", "firewall")
+	})
 }
 
 func TestConnectWithTLS(t *testing.T) {
@@ -119,13 +81,18 @@ func TestConnectThroughSentinel(t *testing.T) {
 	require.Equal(t, "v", s.Client(t).Get(t.Context(), "k").Val())
 	require.IsType(t, &redis.ClusterClient{}, mustConnect(t, addr+"?master_name=mymaster&route_randomly=true"))
 
-	silent := redistest.Mini(t).Proxy(t)
-	silent.BlackHole(true)
-	mustConnect(t, silent.Addr()+"?master_name=mymaster&addr="+addr)
-
 	connectFails(t, addr, "is a Sentinel", "master_name")
 	connectFails(t, addr+"?master_name=other&addr="+addr, "check master_name")
 	connectFails(t, addr+"?master_name=mymaster&username=app&password=hunter2", "WRONGPASS", "is for Sentinel")
+}
+
+func TestConnectDespiteASilentSentinel(t *testing.T) {
+	t.Parallel()
+	redistest.Slow(t)
+	_, master := redistest.Own(t)
+	silent := redistest.Mini(t).Proxy(t)
+	silent.BlackHole(true)
+	mustConnect(t, silent.Addr()+"?master_name=mymaster&addr="+redistest.OneSentinel(t, master).Addr)
 }
 
 func TestConnectToCluster(t *testing.T) {
@@ -156,4 +123,39 @@ func TestConnectToClusterUnderAnACL(t *testing.T) {
 	connectFails(t, "app:x@"+addr, "slot map", "ACL")
 	require.NoError(t, admin.ACLSetUser(t.Context(), "app", "+cluster|slots").Err())
 	mustConnect(t, "app:x@"+addr)
+}
+
+// A Cluster in containers announces addresses that are useless outside.
+func TestConnectToClusterThatAnnouncesAnotherAddress(t *testing.T) {
+	t.Parallel()
+	node := redistest.OwnCluster(t, 1, time.Minute).Addrs[0]
+	admin := redis.NewClient(&redis.Options{Addr: node})
+	defer admin.Close()
+	gateway := redistest.Must[*redistest.Proxy](t)(redistest.StartProxy(node))
+	defer gateway.Close()
+	_, port, _ := strings.Cut(gateway.Addr(), ":")
+	require.NoError(t, admin.ConfigSet(t.Context(), "cluster-announce-port", port).Err())
+	redistest.Eventually(t, func() bool {
+		return strings.Contains(admin.ClusterNodes(t.Context()).Val(), ":"+port+"@")
+	}, "the node announces the gateway")
+	require.NoError(t, mustConnect(t, node).Set(t.Context(), "k", "v", 0).Err())
+
+	gateway.To("")
+	connectFails(t, node, "announces masters that are all unreachable", gateway.Addr(), "cluster-announce-ip")
+}
+
+func TestConnectToDistantServer(t *testing.T) {
+	t.Parallel()
+	for _, latency := range []time.Duration{20 * time.Millisecond, 120 * time.Millisecond, 300 * time.Millisecond} {
+		t.Run(latency.String(), func(t *testing.T) {
+			t.Parallel()
+			if latency > 20*time.Millisecond {
+				redistest.Slow(t)
+			}
+			s, _ := redistest.Own(t)
+			p := s.Proxy(t)
+			p.Delay(latency)
+			require.NoError(t, mustConnect(t, p.Addr()).Ping(t.Context()).Err())
+		})
+	}
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
+	"syscall"
 
 	"github.com/redis/go-redis/v9"
 
@@ -16,6 +16,17 @@ import (
 )
 
 const checkTLS = "whether the server expects TLS (rediss://) or not (redis://)"
+
+// explain returns the error of Open for a failed connection. The context is the caller's.
+func (t target) explain(ctx context.Context, err error) error {
+	if !t.maybeReversed || rediscall.IsReply(err) { // A server that replies has a real name.
+		return fmt.Errorf("connect to %s: %w", t.address(), t.diagnose(ctx, err))
+	}
+	if ended := rediscall.ContextErr(ctx); ended != nil {
+		return fmt.Errorf("connect: %w", ended)
+	}
+	return errMaybeReversed
+}
 
 // diagnose adds the cure to the error of a failed connection. The context is the caller's.
 func (t target) diagnose(ctx context.Context, err error) error {
@@ -26,10 +37,7 @@ func (t target) diagnose(ctx context.Context, err error) error {
 		// Not wrapped: the error would match context.DeadlineExceeded, although ctx is alive.
 		return errors.New("timed out; check the host, the port, the firewall, and " + checkTLS)
 	}
-	// A server that does not know AUTH quotes its arguments.
-	if before, _, quotes := strings.Cut(err.Error(), ", with args beginning"); quotes {
-		err = errors.New(before)
-	}
+	err = withoutArguments(err)
 	if strings.Contains(err.Error(), "\n") { // one line for each Sentinel
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
@@ -39,6 +47,16 @@ func (t target) diagnose(ctx context.Context, err error) error {
 	return err
 }
 
+// withoutArguments cuts the password from the reply of a server that does not know AUTH or HELLO, and
+// quotes the command.
+func withoutArguments(err error) error {
+	if before, _, quotes := strings.Cut(err.Error(), ", with args beginning"); quotes {
+		return errors.New(before)
+	}
+	return err
+}
+
+// cure returns what to check or change after err, or "" if err says it all.
 func (t target) cure(err error) string {
 	const sentinelCredentials = "user:password@ in the URL is for Sentinel, and ?username=&password= for Redis"
 	says := func(text string) bool { return strings.Contains(err.Error(), text) }
@@ -46,6 +64,8 @@ func (t target) cure(err error) string {
 	switch {
 	case rejected && t.sentinel != nil:
 		return "check the credentials: " + sentinelCredentials
+	case rejected && t.single != nil && t.single.Username != "" && t.single.Password == "":
+		return "the URL has a user name but no password; a password alone follows a colon: redis://:password@host:port"
 	case rejected:
 		return "check the user name and the password in the URL: redis://user:password@host:port"
 	case says("max number of clients"):
@@ -55,13 +75,14 @@ func (t target) cure(err error) string {
 	case says("SELECT is not allowed"), says("DB index"):
 		return "correct or remove the database number in the URL"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return "use the host name in the server's certificate, and add a private CA to the system's trust store"
+		return "use the host name in the server's certificate, and add a private CA to the system's trust store " +
+			"(on Linux, SSL_CERT_FILE); for a self-signed certificate in development, add ?skip_verify=true to the URL"
 	case t.sentinel != nil && says("sentinels"):
 		return "check master_name, the addresses of the Sentinels, their maxclients, and the credentials: " + sentinelCredentials
 	case isUnreachable(err):
 		return "check the host and the port, and that Redis is running"
-	case errors.Is(err, io.EOF), errors.As(err, new(*net.OpError)), errors.As(err, new(*os.SyscallError)),
-		errors.As(err, new(tls.RecordHeaderError)), says("can't parse"):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.As(err, new(*net.OpError)),
+		errors.As(err, new(syscall.Errno)), errors.As(err, new(tls.RecordHeaderError)), says("can't parse"):
 		return "check the port, whether the server has reached maxclients, and " + checkTLS
 	}
 	return ""

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -18,51 +17,21 @@ type target struct {
 	single     *redis.Options
 	cluster    *redis.ClusterOptions
 	clusterErr error // why cluster is nil
+
+	maybeReversed bool // see isMaybeReversed
 }
 
-// errMalformedURL replaces the errors of parsers where they could quote a part of the password.
-var errMalformedURL = errors.New("the URL is invalid; write redis://user:password@host:port, " +
-	"check its parameters, and percent-encode special characters in the password")
-
-var (
-	azureFormat  = regexp.MustCompile(`(?i)^[^@/?]*,\s*(password|ssl|abortConnect)=`)
-	severalHosts = regexp.MustCompile(`^(.*@)?[^@/?=]*,[^@]*$`)
-	secretInPath = regexp.MustCompile(`(?i)password=|:.*@`)
-)
-
-// malformed returns the error for a URL that cannot be parsed, given without its scheme.
-func malformed(rest string) error {
-	if severalHosts.MatchString(rest) {
-		return errors.New("the URL is invalid; write several hosts as redis://host1:port?addr=host2:port, " +
-			"and percent-encode special characters in the password")
-	}
-	return errMalformedURL
-}
-
-// withoutValue cuts from an error of go-redis the part of the URL that it quotes, which may be a
-// misplaced password. The names of unknown parameters stay.
-func withoutValue(err error) string {
-	text := strings.TrimPrefix(err.Error(), "redis: ")
-	if !strings.HasPrefix(text, "unexpected option") {
-		text, _, _ = strings.Cut(text, ": ")
-	}
-	return text
-}
-
+// parseTarget returns the options that the URL stands for, with the defaults of Connect.
 func parseTarget(raw string) (target, error) {
 	u, query, err := parseURL(raw)
 	if err != nil {
 		return target{}, err
 	}
-	// An unescaped ? or & in a password turns the rest of it into parameters.
-	secretInQuery := query.Has("password") || strings.Contains(u.RawQuery, "@")
-	for name := range query {
-		secretInQuery = secretInQuery || query.Get(name) == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_") != ""
-	}
+	secretInQuery := mayNameSecret(u, query)
 	addDefaults(query)
 	u.RawQuery = query.Encode()
 
-	var t target
+	t := target{maybeReversed: isMaybeReversed(u)}
 	if query.Has("master_name") {
 		if query.Get("master_name") == "" {
 			return target{}, errors.New("master_name in the URL is empty; set it to the name that Sentinel monitors")
@@ -81,7 +50,7 @@ func parseTarget(raw string) (target, error) {
 	case secretInQuery:
 		return target{}, errMalformedURL
 	}
-	return target{}, errors.New("the URL is invalid: " + withoutValue(err))
+	return target{}, rejected(err)
 }
 
 // poolSizes are the parameters for which go-redis parses any number, but then panics on a huge one.
@@ -89,21 +58,21 @@ var poolSizes = []string{
 	"pool_size", "min_idle_conns", "max_idle_conns", "max_active_conns", "pipeline_pool_size", "pipeline_min_idle_conns",
 }
 
+// parseURL checks what go-redis does not check, or would report by quoting the URL.
 func parseURL(raw string) (*url.URL, url.Values, error) {
-	raw = strings.TrimSpace(raw)
-	if last := len(raw) - 1; last > 0 && raw[0] == raw[last] && (raw[0] == '"' || raw[0] == '\'') {
-		raw = strings.TrimSpace(raw[1:last]) // docker --env-file keeps quotes
-	}
+	raw = unquote(raw)
 	if raw == "" {
 		return nil, nil, errors.New("the URL is empty; write host:port or redis://user:password@host:port")
 	}
 	if !strings.Contains(raw, "://") {
 		raw = "redis://" + raw
 	}
-	_, rest, _ := strings.Cut(raw, "://")
-	if azureFormat.MatchString(rest) {
-		return nil, nil, errors.New("the URL is invalid; write Azure's connection string as rediss://:password@host:port, " +
-			"and percent-encode special characters in the password")
+	scheme, rest, _ := strings.Cut(raw, "://")
+	switch {
+	case strings.ContainsAny(scheme, " ="): // as in "REDIS_URL=redis://" or "redis-cli -u redis://"
+		return nil, nil, errors.New("the URL is invalid; remove the text before its scheme, such as a command or the name of a variable")
+	case azureFormat.MatchString(rest):
+		return nil, nil, errAzureFormat
 	}
 	u, err := url.Parse(raw)
 	// An unescaped # or / in a password would make its beginning pass for the address.
@@ -111,14 +80,13 @@ func parseURL(raw string) (*url.URL, url.Values, error) {
 		return nil, nil, malformed(rest)
 	}
 	query, err := url.ParseQuery(u.RawQuery)
-	// Errors name the server, so no password may hide in that name, as in "master_name=m?password=secret".
-	names := strings.Join(append(query["addr"], query.Get("master_name"), u.Host), "")
-	if err != nil || strings.ContainsAny(names, ",=@") || secretInPath.MatchString(u.Path) {
+	if err != nil || mayHideSecret(u, query) {
 		return nil, nil, malformed(rest)
 	}
 	u.Scheme = strings.Replace(u.Scheme, "valkey", "redis", 1)
 	if u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "unix" {
-		return nil, nil, errors.New("the scheme of the URL must be redis, rediss, valkey, valkeys or unix")
+		return nil, nil, errors.New("the scheme of the URL must be redis, rediss (TLS), valkey, valkeys or unix; " +
+			"for Sentinel, write redis://sentinel:port?master_name=NAME")
 	}
 	for _, name := range poolSizes {
 		if _, err := strconv.ParseInt(query.Get(name), 10, 32); errors.Is(err, strconv.ErrRange) {
@@ -126,6 +94,19 @@ func parseURL(raw string) (*url.URL, url.Values, error) {
 		}
 	}
 	return u, query, nil
+}
+
+// unquote removes what surrounds a URL that was copied from a file or a page: space, a byte order
+// mark, and a pair of quotes. "docker run --env-file" keeps the quotes of its file, for example.
+func unquote(raw string) string {
+	raw = strings.TrimSpace(strings.TrimPrefix(raw, "\uFEFF"))
+	for _, pair := range [][2]string{{`"`, `"`}, {"'", "'"}, {"`", "`"}, {"“", "”"}, {"‘", "’"}} {
+		inner, opened := strings.CutPrefix(raw, pair[0])
+		if inner, closed := strings.CutSuffix(inner, pair[1]); opened && closed {
+			return strings.TrimSpace(inner)
+		}
+	}
+	return raw
 }
 
 // parseClusterURL is redis.ParseClusterURL, but does not ignore a database number.
@@ -168,6 +149,8 @@ func addDefaults(query url.Values) {
 // address names the target in errors.
 func (t target) address() string {
 	switch {
+	case t.sentinel != nil && !plainName.MatchString(t.sentinel.MasterName): // It may end in a misplaced password.
+		return "the master of Sentinel " + strings.Join(t.sentinel.SentinelAddrs, ", ")
 	case t.sentinel != nil:
 		return fmt.Sprintf("master %q of Sentinel %s", t.sentinel.MasterName, strings.Join(t.sentinel.SentinelAddrs, ", "))
 	case t.single != nil:
