@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -12,6 +13,11 @@ import (
 func TestCheckAndDispatch(t *testing.T) {
 	_, good := redistest.Own(t, "--appendonly", "yes", "--lazyfree-lazy-expire", "yes")
 	_, evicting := redistest.Own(t, "--maxmemory-policy", "volatile-lru")
+	admin := redis.NewClient(&redis.Options{Addr: good.Addr})
+	defer admin.Close()
+	require.NoError(t, admin.ACLSetUser(t.Context(), "hosted", "on", ">x", "~*", "&*", "+@all", "-config", "-info").Err())
+	_, scriptless := redistest.Own(t, "--appendonly", "yes", "--lazyfree-lazy-expire", "yes", "--rename-command", "EVAL", "other")
+	hosted := "redis://hosted:x@" + good.Addr
 	rejected := "redis://nobody:hunter2@" + good.Addr
 	for _, tt := range []struct {
 		env, args      string
@@ -19,7 +25,12 @@ func TestCheckAndDispatch(t *testing.T) {
 		stdout, stderr string
 	}{
 		{rejected, "check -url " + good.Addr, 0, "no findings", ""},
-		{evicting.Addr, "check", 1, "\n  fix: run CONFIG SET maxmemory-policy noeviction ", ""},
+		{evicting.Addr, "check", 1, "\n  fix: move any cache ", ""},
+		{hosted, "check", 1, "appendonly is unknown", ""},
+		{hosted, "check -ignore-unknown", 0, "appendonly is unknown", ""},
+		{evicting.Addr, "check -ignore-unknown", 1, "volatile-lru", ""},
+		{scriptless.Addr, "check -ignore-unknown", 1, "unknown command", ""},
+		{rejected, "check -ignore-unknown", 2, "", "WRONGPASS"},
 		{rejected, "check", 2, "", "WRONGPASS"},
 		{rejected, "check -h", 0, "", "-url URL"},
 		{"", "check", 2, "", "-url or REDIS_URL"},

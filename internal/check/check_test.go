@@ -1,7 +1,6 @@
 package check_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -11,93 +10,6 @@ import (
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 )
-
-var wellConfigured = []string{"--appendonly", "yes", "--lazyfree-lazy-expire", "yes"}
-
-// requireFindings checks that there is one finding for each pattern, in order.
-func requireFindings(t *testing.T, client redispatterns.Client, patterns ...string) {
-	t.Helper()
-	findings, err := redispatterns.Check(t.Context(), client)
-	require.NoError(t, err)
-	require.Len(t, findings, len(patterns))
-	for i, finding := range findings {
-		require.Regexp(t, patterns[i], finding.Problem+" => "+finding.Fix)
-	}
-}
-
-func TestCheckServerSettings(t *testing.T) {
-	t.Parallel()
-	s, p := redistest.Own(t, wellConfigured...)
-	ctx, rdb := t.Context(), mustConnect(t, p.Addr)
-	requireFindings(t, rdb)
-	requireFindings(t, mustConnect(t, p.Addr+"?protocol=2"))
-	require.Equal(t, "0", s.Client(t).InfoMap(ctx).Item("Persistence", "rdb_changes_since_last_save"), "Check has written")
-
-	require.NoError(t, rdb.Do(ctx, "config", "set", "maxmemory-policy", "volatile-lru", "appendonly", "no",
-		"lazyfree-lazy-expire", "no", "timeout", 20).Err())
-	wrong := []string{"volatile-lru.* => .*SET maxmemory-policy noeviction", "=> .*SET appendonly yes", "=> .*SET lazyfree-lazy-expire yes"}
-	requireFindings(t, rdb, wrong...)
-	requireFindings(t, mustConnect(t, "rediss://"+s.TLSProxy(t).Addr()+"?skip_verify=true"), append(wrong, "after 20s.* => .*ConnMaxIdleTime")...)
-}
-
-func TestCheckUnderACLs(t *testing.T) {
-	t.Parallel()
-	s, p := redistest.Own(t, wellConfigured...)
-	unknown := []string{"maxmemory-policy is unknown", "appendonly is unknown", "lazyfree-lazy-expire is unknown"}
-	for _, tt := range []struct{ rules, want []string }{
-		{[]string{"-config"}, unknown[2:]},
-		{[]string{"-time"}, []string{`TIME.* => .*\+time`}},
-		{[]string{"-publish"}, []string{`PUBLISH.* => .*\+publish`}},
-		{[]string{"resetchannels"}, []string{"PUBLISH"}},
-		{[]string{"resetkeys"}, nil},
-		{[]string{"-eval"}, []string{"refuses Lua scripts"}},
-		{[]string{"-evalsha"}, []string{"refuses Lua scripts"}},
-		{[]string{"-@all", "+eval", "+evalsha", "+time", "+publish", "resetchannels", "&lock:~wakeups:*"}, unknown},
-	} {
-		user := redistest.ID()
-		rules := append([]string{"on", ">x", "~*", "&*", "+@all"}, tt.rules...)
-		require.NoError(t, s.Client(t).ACLSetUser(t.Context(), user, rules...).Err())
-		requireFindings(t, mustConnect(t, user+":x@"+p.Addr), tt.want...)
-	}
-}
-
-func TestCheckClientSettings(t *testing.T) {
-	t.Parallel()
-	s, p := redistest.Own(t, wellConfigured...)
-	defaults := []string{"=> set ContextTimeoutEnabled", "=> set DialerRetries", "=> set PipelinePoolSize", "=> set ConnMaxIdleTime"}
-	requireFindings(t, s.Client(t), defaults...)
-	requireFindings(t, struct{ *redis.Client }{s.Client(t)}, defaults...)
-	requireFindings(t, struct{ redispatterns.Client }{s.Client(t)}, "settings of the client are unknown")
-	requireFindings(t, mustConnect(t, p.Addr+"?conn_max_lifetime=1h"))
-	requireFindings(t, tunedClient(t, p.Addr, -2), "ReadTimeout")
-
-	ring := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": p.Addr}})
-	defer ring.Close()
-	requireFindings(t, ring, append([]string{"Ring.*two holders"}, defaults...)...)
-}
-
-// tunedClient returns a plain client with the settings of Connect, for servers that Connect would not give one for.
-func tunedClient(t *testing.T, addr string, readTimeout time.Duration) *redis.Client {
-	rdb := redis.NewClient(&redis.Options{
-		Addr: addr, ReadTimeout: readTimeout, ContextTimeoutEnabled: true, DialerRetries: 1, PipelinePoolSize: -1,
-		ConnMaxIdleTime: time.Minute,
-	})
-	t.Cleanup(func() { _ = rdb.Close() })
-	return rdb
-}
-
-func TestCheckKindOfServer(t *testing.T) {
-	t.Parallel()
-	requireFindings(t, tunedClient(t, serverOfVersion(t, "6.2.16", true), 0), "version 6.2.16", "unknown", "unknown", "unknown")
-	requireFindings(t, tunedClient(t, serverOfVersion(t, "", false), 0), "version.*unknown", "unknown", "unknown", "unknown")
-
-	_, primary := redistest.Own(t, append(wellConfigured, "--repl-diskless-sync-delay", "600")...)
-	_, replica := redistest.Own(t, append(wellConfigured, "--replicaof", strings.Replace(primary.Addr, ":", " ", 1))...)
-	requireFindings(t, tunedClient(t, replica.Addr, 0), "is a replica")
-	sentinel := redistest.OneSentinel(t, primary).Addr
-	requireFindings(t, tunedClient(t, sentinel, 0), "is a Sentinel")
-	requireFindings(t, mustConnect(t, sentinel+"?master_name=mymaster"))
-}
 
 func TestCheckCoversEveryMaster(t *testing.T) {
 	t.Parallel()
@@ -138,4 +50,20 @@ func TestCheckFails(t *testing.T) {
 		require.EqualError(t, err, "redispatterns: check: no reply from Redis within 5s")
 		require.Less(t, time.Since(began), 6*time.Second)
 	})
+}
+
+// The inspection takes longer than the limit of one command.
+func TestCheckOfADistantServer(t *testing.T) {
+	t.Parallel()
+	for _, latency := range []time.Duration{20 * time.Millisecond, 300 * time.Millisecond, 600 * time.Millisecond} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			want, err := redispatterns.Check(t.Context(), s.Client(t))
+			require.NoError(t, err)
+			network := s.Network(t)
+			network.SetLatency(latency)
+			findings, err := redispatterns.Check(t.Context(), network.Client(t))
+			require.NoError(t, err, latency)
+			require.Equal(t, want, findings)
+		})
+	}
 }

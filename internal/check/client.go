@@ -11,9 +11,11 @@ func checkClient(client topology.Client) (findings []Finding) {
 	report := func(problem, fix string) { findings = append(findings, Finding{Problem: problem, Fix: fix}) }
 	settings, ok := topology.SettingsOf(client)
 	if !ok {
-		report("the settings of the client are unknown, and only one of its servers was checked: it has no Options method",
-			"pass the go-redis client itself, or embed its concrete type in your wrapper")
-		return findings
+		return []Finding{{
+			Problem: "the settings of the client are unknown, and only one of its servers was checked: it has no Options method",
+			Fix:     "pass the go-redis client itself, or embed its concrete type in your wrapper",
+			Unknown: true,
+		}}
 	}
 	if topology.IsRing(client) {
 		report("a Ring moves the keys of a paused shard to another: a lock can have two holders, and an ended session can return",

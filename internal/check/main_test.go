@@ -3,6 +3,7 @@ package check_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
@@ -39,4 +40,27 @@ func serverOfVersion(t *testing.T, version string, hasHello bool) string {
 		return true
 	})
 	return m.Addr()
+}
+
+var wellConfigured = []string{"--appendonly", "yes", "--lazyfree-lazy-expire", "yes"}
+
+// requireFindings checks that there is one finding for each pattern, in order.
+func requireFindings(t *testing.T, client redispatterns.Client, patterns ...string) {
+	t.Helper()
+	findings, err := redispatterns.Check(t.Context(), client)
+	require.NoError(t, err)
+	require.Len(t, findings, len(patterns))
+	for i, finding := range findings {
+		require.Regexp(t, patterns[i], finding.Problem+" => "+finding.Fix)
+	}
+}
+
+// tunedClient returns a plain client with the settings of Connect, for servers that Connect would not give one for.
+func tunedClient(t *testing.T, addr string, readTimeout time.Duration) *redis.Client {
+	rdb := redis.NewClient(&redis.Options{
+		Addr: addr, ReadTimeout: readTimeout, ContextTimeoutEnabled: true, DialerRetries: 1, PipelinePoolSize: -1,
+		ConnMaxIdleTime: time.Minute,
+	})
+	t.Cleanup(func() { _ = rdb.Close() })
+	return rdb
 }

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -10,18 +11,27 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
+// checkScripts runs scripts that do what those of the packages do, but change nothing.
 func (in *inspection) checkScripts(ctx context.Context, server topology.Identity) {
 	keys := []any{0}
 	run := func(command, script string) error {
 		_, refusal := in.ask(ctx, append([]any{command, script}, keys...)...)
 		return refusal
 	}
-	if run("eval", "return 1") != nil { // some services demand a key
-		keys = in.declareKey(ctx, "lock:", "session:", "ratelimit:", "ranking:")
+	refusal := run("eval", "return 1")
+	needsKey := refusal != nil && !redis.IsPermissionError(refusal) // as on ElastiCache Serverless
+	if needsKey {
+		keys, refusal = in.declareKey(ctx, "lock:", "session:", "ratelimit:", "ranking:")
+		if redis.IsPermissionError(refusal) {
+			in.reportUnknown("what scripts may do is unknown: they must declare a key, and this user has none of the default prefixes",
+				"run the check as a user with ~lock:* in the ACL")
+			return
+		}
 	}
-	refusal := run("evalsha", strings.Repeat("0", 40))
-	if redis.HasErrorPrefix(refusal, "NOSCRIPT") {
-		refusal = run("eval", "return 1")
+	if refusal == nil {
+		if refusal = run("evalsha", strings.Repeat("0", 40)); redis.HasErrorPrefix(refusal, "NOSCRIPT") {
+			refusal = nil
+		}
 	}
 	if refusal != nil {
 		in.report(fmt.Sprintf("the server refuses Lua scripts, which every package needs (%v)", refusal),
@@ -33,12 +43,12 @@ func (in *inspection) checkScripts(ctx context.Context, server topology.Identity
 			"allow TIME in scripts: +time in the ACL")
 	}
 	if !server.Replica {
-		in.checkWrites(run("eval", "#!lua\nreturn 1")) // its first line makes Redis treat the script as a write
+		in.checkWrites(run("eval", "#!lua\nreturn 1")) // Its first line makes Redis treat the script as a write.
 	}
 	// Some services refuse only a channel outside the slot of the script's keys, so the script
 	// declares a key if this node and this user accept it. Nobody subscribes to the channel.
-	if len(keys) == 1 {
-		keys = in.declareKey(ctx, "lock:")
+	if !needsKey {
+		keys, _ = in.declareKey(ctx, "lock:")
 	}
 	if refusal := run("eval", "return redis.call('PUBLISH', 'lock:~wakeups:check', '')"); refusal != nil {
 		in.report(fmt.Sprintf("scripts may not PUBLISH to lock:~wakeups:*, so lock waiters must poll (%v)", refusal),
@@ -46,22 +56,30 @@ func (in *inspection) checkScripts(ctx context.Context, server topology.Identity
 	}
 }
 
-// declareKey returns the arguments of EVAL for a key that this node and this user accept, or for none.
-func (in *inspection) declareKey(ctx context.Context, prefixes ...string) []any {
-	const tries = 32 // to find a slot of this node
+// declareKey returns the arguments of EVAL for a key that this node and this user accept. If there is
+// no such key, it returns the arguments for none, and the last refusal.
+func (in *inspection) declareKey(ctx context.Context, prefixes ...string) (keys []any, refusal error) {
 	for _, prefix := range prefixes {
-		for i := range tries {
-			key := prefix + "~check" + strings.Repeat("~", i)
-			_, refusal := in.ask(ctx, "eval", "return 1", 1, key)
-			if refusal == nil {
-				return []any{1, key}
-			}
-			if _, moved := redis.IsMovedError(refusal); !moved {
-				break
-			}
+		key := in.keyOfServer(ctx, prefix)
+		if _, refusal = in.ask(ctx, "eval", "return 1", 1, key); refusal == nil {
+			return []any{1, key}, nil
 		}
 	}
-	return []any{0}
+	return []any{0}, refusal
+}
+
+// keyOfServer returns a key with the prefix that the client routes to the inspected server, if it
+// finds one. The search sends nothing, because the client knows the slot map by now.
+func (in *inspection) keyOfServer(ctx context.Context, prefix string) string {
+	const tries = 10_000 // enough for a Cluster of a thousand masters
+	serverOf := topology.ServerOf(in.client)
+	for i := 0; i < tries && serverOf != nil && !topology.IsSingle(in.client); i++ {
+		key := prefix + "~check" + strconv.Itoa(i)
+		if owner, err := serverOf(ctx, key); err != nil || owner == in.server {
+			return key
+		}
+	}
+	return prefix + "~check"
 }
 
 // checkWrites reports why a write was refused. Any other error means that the server does not know
@@ -70,7 +88,7 @@ func (in *inspection) checkWrites(refusal error) {
 	for code, fix := range map[string]string{
 		"OOM":        moreMemory,
 		"MISCONF":    "give the server a disk that it can write to, as its log explains; a restart before that loses data",
-		"NOREPLICAS": "reconnect the replicas that min-replicas-to-write demands",
+		"NOREPLICAS": "reconnect as many replicas as min-replicas-to-write demands",
 		"READONLY":   "use the address of the primary",
 	} {
 		if redis.HasErrorPrefix(refusal, code) {

@@ -15,14 +15,17 @@ import (
 
 // An inspection collects the findings about one server.
 type inspection struct {
-	client   topology.Client // as passed to Check
+	client   topology.Client // as passed to Run
 	server   topology.Client
+	calls    *rediscall.Client // of server
 	findings []Finding
 	err      error // the first failure that says nothing about the configuration
 }
 
 func (in *inspection) run(ctx context.Context) ([]Finding, error) {
-	identity, err := topology.Identify(ctx, in.server)
+	identity, err := rediscall.Repeat(ctx, in.calls, "", func(ctx context.Context) (topology.Identity, error) {
+		return topology.Identify(ctx, in.server)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -43,19 +46,31 @@ func (in *inspection) report(problem, fix string) {
 	in.findings = append(in.findings, Finding{Problem: problem, Fix: fix})
 }
 
+// reportUnknown reports a setting that the server hides. The problem contains the word "unknown".
+func (in *inspection) reportUnknown(problem, fix string) {
+	in.findings = append(in.findings, Finding{Problem: problem, Fix: fix, Unknown: true})
+}
+
 // ask runs a command, and returns the fields of its reply or the server's refusal. Any other failure
 // ends the inspection.
 func (in *inspection) ask(ctx context.Context, args ...any) (fields map[string]string, refusal error) {
 	if in.err != nil {
 		return nil, nil
 	}
-	fields, err := topology.Fields(ctx, in.server, args...)
-	unavailable := redis.IsLoadingError(err) || redis.HasErrorPrefix(err, "BUSY")
-	if rediscall.IsReply(err) && !unavailable {
-		return nil, err
+	type answer struct {
+		fields  map[string]string
+		refusal error // is no error for Repeat, which would wait for NOREPLICAS or MOVED to pass
 	}
-	in.err = err
-	return fields, nil
+	var a answer
+	a, in.err = rediscall.Repeat(ctx, in.calls, "", func(ctx context.Context) (answer, error) {
+		fields, err := topology.Fields(ctx, in.server, args...)
+		unavailable := redis.IsLoadingError(err) || redis.HasErrorPrefix(err, "BUSY")
+		if rediscall.IsReply(err) && !unavailable {
+			return answer{refusal: err}, nil
+		}
+		return answer{fields: fields}, err
+	})
+	return a.fields, a.refusal
 }
 
 // config returns the value of a setting, or "" if the server hides it.
@@ -68,7 +83,7 @@ func (in *inspection) checkIdentity(server topology.Identity) {
 	const upgrade = "run version 7.0 or newer of Redis, or 7.2 or newer of Valkey"
 	switch {
 	case server.Version == "":
-		in.report("the version and the role of the server are unknown", upgrade)
+		in.reportUnknown("the version and the role of the server are unknown", upgrade)
 	case server.TooOld():
 		in.report("version "+server.Version+" lacks commands that rate limits need", upgrade)
 	}
@@ -83,50 +98,61 @@ func (in *inspection) checkIdentity(server topology.Identity) {
 }
 
 func (in *inspection) checkConfig(ctx context.Context, info map[string]string) {
-	for _, setting := range []struct{ name, fromInfo, want, risk string }{
+	for _, setting := range []struct{ name, fromInfo, want, risk, fix, caution string }{
 		{
-			"maxmemory-policy", info["maxmemory_policy"], "noeviction",
-			"eviction logs users out, resets limits and gives a lock two holders",
+			name: "maxmemory-policy", fromInfo: info["maxmemory_policy"], want: "noeviction",
+			risk: "eviction logs users out, resets limits and gives a lock two holders",
+			fix:  "move any cache that relies on eviction to another server; " + howToSet("maxmemory-policy", "noeviction"),
 		},
 		{
-			"appendonly", map[string]string{"0": "no", "1": "yes"}[info["aof_enabled"]], "yes",
-			"without AOF persistence, a crash loses all sessions and scores that no snapshot holds",
+			name: "appendonly", fromInfo: map[string]string{"0": "no", "1": "yes"}[info["aof_enabled"]], want: "yes",
+			risk:    "without AOF persistence, a crash loses all sessions and scores that no snapshot holds",
+			fix:     turnOnAOF,
+			caution: "; turn it on only while the server is running, because a restart that turns it on loses all data",
 		},
 		{
-			"lazyfree-lazy-expire", "", "yes",
-			"without lazy freeing, the server stalls when a large leaderboard expires",
+			name: "lazyfree-lazy-expire", want: "yes",
+			risk: "without lazy freeing, the server stalls when a large leaderboard expires",
+			fix:  howToSet("lazyfree-lazy-expire", "yes"),
 		},
 	} {
 		switch value := cmp.Or(in.config(ctx, setting.name), setting.fromInfo); value {
 		case setting.want:
 		case "":
-			fix := fmt.Sprintf("confirm in the server's settings that %s is %s, or allow CONFIG GET", setting.name, setting.want)
-			if setting.name == "appendonly" {
-				fix += "; turn it on only while the server is running, because a restart that turns it on loses all data"
-			}
-			in.report(setting.name+" is unknown: the server does not reveal it", fix)
+			in.reportUnknown(setting.name+" is unknown: the server does not reveal it",
+				fmt.Sprintf("confirm in the server's settings that %s is %s, or allow CONFIG GET%s", setting.name, setting.want, setting.caution))
 		default:
-			in.report(fmt.Sprintf("%s is %s: %s", setting.name, value, setting.risk), howToSet(setting.name, setting.want))
+			in.report(fmt.Sprintf("%s is %s: %s", setting.name, value, setting.risk), setting.fix)
 		}
 	}
 }
 
+const (
+	// keepSetting makes a change survive a restart. Start-up options override the configuration file.
+	keepSetting = "then make it permanent with CONFIG REWRITE, or in the start-up options if they name it or there is no config file"
+
+	// A server that starts with appendonly yes ignores its snapshot, and reads only the AOF. So that
+	// file must be complete before the setting becomes permanent.
+	turnOnAOF = "run CONFIG SET appendonly yes on the running server, " +
+		"wait until INFO shows aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and aof_last_bgrewrite_status:ok, " +
+		keepSetting + "; a server that is restarted with this setting any earlier comes up empty"
+)
+
 // howToSet describes a change that needs no restart, and survives one.
 func howToSet(name, value string) string {
-	const keep = "then run CONFIG REWRITE, or add the setting to the server's start-up options"
-	set := fmt.Sprintf("run CONFIG SET %s %s on the running server, ", name, value)
-	if name != "appendonly" {
-		return set + keep
-	}
-	return set + "wait until INFO shows aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and aof_last_bgrewrite_status:ok, " +
-		keep + "; a server that is restarted with this setting any earlier comes up empty"
+	return fmt.Sprintf("run CONFIG SET %s %s on the running server, %s", name, value, keepSetting)
 }
 
-const moreMemory = "raise maxmemory if the machine has the memory to spare, or move to a larger one"
+// moreMemory names no number, because only the operator knows how much the machine can spare.
+var moreMemory = "if the machine has memory to spare, " + howToSet("maxmemory", "BYTES") + "; otherwise move to a larger machine"
 
+// checkMemory counts as Redis does: the buffers of replicas and of the AOF are outside the limit.
 func (in *inspection) checkMemory(info map[string]string) {
-	used, _ := strconv.ParseFloat(info["used_memory"], 64)
-	if limit, _ := strconv.ParseFloat(info["maxmemory"], 64); limit > 0 && used > 0.9*limit {
+	bytes := func(name string) float64 {
+		n, _ := strconv.ParseFloat(info[name], 64)
+		return n
+	}
+	if limit := bytes("maxmemory"); limit > 0 && bytes("used_memory")-bytes("mem_not_counted_for_evict") > 0.9*limit {
 		in.report("over 90% of maxmemory is in use: at the limit, the server refuses writes or evicts keys", moreMemory)
 	}
 }
@@ -137,10 +163,10 @@ func (in *inspection) checkIdleTimeout(ctx context.Context) {
 	if !settings.TLS {
 		return
 	}
-	const fix = "keep ConnMaxIdleTime below the server's timeout, or set timeout 0"
+	fix := "keep ConnMaxIdleTime below the server's timeout, or " + howToSet("timeout", "0")
 	switch timeout, err := time.ParseDuration(in.config(ctx, "timeout") + "s"); {
 	case err != nil:
-		in.report("the idle timeout is unknown: the server does not reveal it", fix)
+		in.reportUnknown("the idle timeout is unknown: the server does not reveal it", fix)
 	case timeout > 0 && timeout <= settings.ConnMaxIdleTime:
 		in.report(fmt.Sprintf("the server closes idle TLS connections after %v, before the client does, so calls fail", timeout), fix)
 	}
