@@ -21,7 +21,7 @@ type subcommand struct {
 
 var subcommands = []subcommand{
 	{"check", "report settings of Redis that endanger sessions, limits, boards or locks", runCheck},
-	{"upgrade", "convert the data of release 0054270", runUpgrade},
+	{"upgrade", "convert the data of release 0.1", runUpgrade},
 }
 
 func main() {

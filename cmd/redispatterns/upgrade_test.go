@@ -45,8 +45,23 @@ func TestUpgrade(t *testing.T) {
 	require.Equal(t, "0 converted, 0 left alone.\n", stdout)
 }
 
+func TestUpgradeTakesTheURLFromTheEnvironment(t *testing.T) {
+	s := redistest.Mini(t)
+	require.NoError(t, s.Mini.Set("{lock:x}~f", "7"))
+	t.Setenv("REDIS_URL", "redis://"+s.Mini.Addr())
+
+	status, _, stderr := upgradeOutput(t.Context(), "-locks lock: -apply -url=")
+	require.Equal(t, 2, status)
+	require.Contains(t, stderr, "must not be empty")
+	_, stdout, _ := upgradeOutput(t.Context(), "-locks lock: -apply -url "+redistest.Mini(t).Mini.Addr())
+	require.Equal(t, "0 converted, 0 left alone.\n", stdout, "the flag overrides the variable")
+	status, stdout, _ = upgradeOutput(t.Context(), "-locks lock: -apply")
+	require.Zero(t, status)
+	require.Contains(t, stdout, "1 converted")
+}
+
 func TestUpgradeRejectsBadArguments(t *testing.T) {
-	t.Parallel()
+	t.Setenv("REDIS_URL", "")
 	s := redistest.Mini(t)
 	s.Mini.RequireAuth("right")
 	url := "redis://:hunter2@" + s.Mini.Addr()

@@ -12,7 +12,7 @@ import (
 // newLimitState matches a bucket, a counter or a rule of format 2.
 var newLimitState = regexp.MustCompile(`^b?\d{15,17}( |$)`)
 
-// A census judges token buckets by their neighbors, because a bucket of e71a9be whose key ends in ~b
+// A census judges token buckets by their neighbors, because a bucket of release 0.2 whose key ends in ~b
 // is also a valid bucket of format 1.
 //
 // Converted limits would look like such neighbors to the next run. So before a run converts its first

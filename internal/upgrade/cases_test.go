@@ -109,6 +109,7 @@ var ambiguities = map[string]struct {
 		"zadd ranking:laps 5420 z 200 new\n set {ranking:laps}~e " + record, "ranking:laps", `"new" seems to have a plain score`,
 	},
 	"only plain scores":     {"zadd ranking:laps 50 a 60 b\n set {ranking:laps}~e " + record, "ranking:laps", "plain score"},
+	"all scores would be 0": {"zadd ranking:game 950 a 720 b\n set {ranking:game}~e " + record, "ranking:game", `would become 0`},
 	"cleared by format 2":   {packedGame + "\n set ranking:~epoch:{ranking:game} 1", "ranking:game", "~epoch"},
 	"board or window":       {"zadd ranking:{t}g~d:2026-12-25 1 a @", "ranking:{t}g~d:2026-12-25", "may be of format 2"},
 	"tie of format 2":       {packedGame + "\n hset ranking:~numbers:{ranking:game} a 1", "ranking:game", "~numbers"},

@@ -22,6 +22,7 @@ const (
 type transaction struct {
 	*redis.Tx
 	apply   bool
+	staged  bool // it has begun to write the copy of a board
 	types   map[string]keyType
 	expires map[string]int64 // Unix milliseconds; negative without a TTL
 }

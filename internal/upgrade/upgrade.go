@@ -1,4 +1,4 @@
-// Package upgrade converts the data of release 0054270 (format 1) to the format of later releases
+// Package upgrade converts the data of release 0.1 (format 1) to the format of later releases
 // (format 2). docs/upgrading.md describes it for operators.
 //
 // Run scans all masters, groups the keys that are named like format 1 into tasks, and runs those. A
@@ -21,6 +21,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/logging"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
@@ -110,6 +111,8 @@ type upgrader struct {
 
 	census      census
 	oddExpiries bool // see sampleWindowExpiry
+
+	leftovers logging.Throttle
 }
 
 // Run converts the data, or plans that. It stops at the first error of Redis, and can then be run

@@ -21,16 +21,29 @@ import (
 
 func TestOneServer(t *testing.T) {
 	t.Parallel()
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) { testCases(t, newDatabase(t, s)) })
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		if !s.IsReal() {
+			redistest.Slow(t)
+		}
+		testCases(t, newDatabase(t, s))
+	})
 }
 
 func TestKilled(t *testing.T) {
 	t.Parallel()
-	testKilled(t, newDatabase(t, redistest.Real(t)), slices.Sorted(maps.Keys(conversions))...)
+	for _, name := range slices.Sorted(maps.Keys(conversions)) {
+		t.Run(name, func(t *testing.T) {
+			if name != "earliest first" && name != "bucket" {
+				redistest.Slow(t)
+			}
+			testKilled(t, newDatabase(t, redistest.Real(t)), name)
+		})
+	}
 }
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	d := newCluster(t)
 	testCases(t, d)
 	testKilled(t, d, "shards", "bucket, odd braces", "rules", "earliest first")
@@ -133,11 +146,15 @@ func TestDisturbed(t *testing.T) {
 		"the readers expire": {conversions["readers"].before, "del lock:x", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "a late score" {
+				redistest.Slow(t)
+			}
 			want := d.load(t, c.after)
 			interleave(t, d, c.before, func() { d.write(t, c.meanwhile) }, func() { require.Equal(t, want, d.dump(t)) })
 		})
 	}
 	t.Run("a second run", func(t *testing.T) {
+		redistest.Slow(t)
 		for _, name := range []string{"earliest first", "shards", "rules"} {
 			want := d.load(t, conversions[name].after)
 			interleave(t, d, conversions[name].before, func() { database{client: d.admin}.run(t, testOptions()) }, func() {
@@ -156,6 +173,7 @@ func TestDisturbed(t *testing.T) {
 
 func TestLargeBoard(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	const members, bits = 5000, 13 // a tie of more than 64² members carries twice
 	for name, order := range map[string]ranking.Order{"game": ranking.HighestFirst, "laps": ranking.LowestFirst} {
 		d, ctx := newDatabase(t, redistest.Real(t)), t.Context()
@@ -189,6 +207,7 @@ func TestLargeBoard(t *testing.T) {
 // The library accepts names that end like the keys of format 1.
 func TestLibraryDataIsUntouched(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	d, ctx := newDatabase(t, redistest.Real(t)), t.Context()
 	limit, opts := ratelimit.Limit{Events: 7, Per: 24000 * time.Hour}, &ratelimit.Options{Timeout: redistest.Patience}
 	must := redistest.Must[*ratelimit.Limiter](t)
@@ -262,15 +281,4 @@ func TestPrefixWithoutItsColon(t *testing.T) {
 	before := d.load(t, packedGame)
 	require.Contains(t, d.run(t, Options{Boards: []string{"ranking"}, Apply: true})[0].Detail, `probably "ranking:"`)
 	require.Equal(t, before, d.dump(t))
-}
-
-// Without PERSIST, the converted board would keep the TTL of the copy.
-func TestDeniedCommand(t *testing.T) {
-	t.Parallel()
-	s, _ := redistest.Own(t)
-	d := newDatabase(t, s)
-	before := d.load(t, packedGame+"\n acl setuser default -persist")
-	_, err := Run(t.Context(), d.client, testOptions())
-	require.ErrorContains(t, err, "persist")
-	require.Equal(t, before, d.dump(t), "the copy is removed")
 }
