@@ -4,12 +4,19 @@ package clock
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/logging"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/script"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 const (
@@ -17,11 +24,17 @@ const (
 	// milliseconds.
 	lifetime = time.Minute
 
-	// An estimate whose error can be larger than this is only used for a second.
-	goodError = 5 * time.Millisecond
+	// If the error of an estimate can be larger than goodError, or Redis has not replied, it is asked
+	// again after firstPause. A distant server never gives a better estimate, so each pause is
+	// pauseGrowth times the last, up to the lifetime.
+	goodError   = 5 * time.Millisecond
+	firstPause  = time.Second
+	pauseGrowth = 4
 
-	// refreshTime is how long a caller waits for a new estimate while there is an old one.
-	refreshTime = 100 * time.Millisecond
+	// While there is an old estimate, a caller waits for a new one for refreshTime, plus the round
+	// trips that a command may need on a new connection with TLS.
+	refreshTime    = 100 * time.Millisecond
+	handshakeTrips = 8
 )
 
 var timeScript = script.New("return redis.call('TIME') -- KEYS[1] selects the server")
@@ -30,9 +43,13 @@ var timeScript = script.New("return redis.call('TIME') -- KEYS[1] selects the se
 type Clock struct {
 	client *rediscall.Client
 
-	mu      sync.Mutex
-	current estimate
-	refresh time.Time // when current is too old
+	failures logging.Throttle
+
+	mu        sync.Mutex
+	current   estimate
+	refresh   time.Time     // when Redis is asked again
+	pause     time.Duration // from the next request to the one after it, unless it gives a good estimate
+	roundTrip time.Duration // of the latest request
 }
 
 // An estimate is the time of Redis at a local time.
@@ -51,7 +68,7 @@ func (e estimate) isValid(now time.Time) bool {
 func (e estimate) at(local time.Time) time.Time { return e.server.Add(local.Sub(e.local)) }
 
 // New returns a Clock. It does not contact Redis.
-func New(client *rediscall.Client) *Clock { return &Clock{client: client} }
+func New(client *rediscall.Client) *Clock { return &Clock{client: client, pause: firstPause} }
 
 // Estimate returns the estimated time of Redis without asking it. It reports false if there is no
 // estimate. If there is one, Now returns no error.
@@ -67,37 +84,90 @@ func (c *Clock) Estimate() (time.Time, bool) {
 func (c *Clock) Now(ctx context.Context, key string) (time.Time, error) {
 	now := time.Now()
 	c.mu.Lock()
-	old := c.current
+	old, roundTrip := c.current, c.roundTrip
 	isKnown, isStale := old.isValid(now), hasPassed(c.refresh, now)
 	if isKnown && isStale {
-		c.refresh = now.Add(time.Second) // other callers use the old estimate while this one asks
+		c.postpone(now) // Other callers use the old estimate while this one asks.
 	}
 	c.mu.Unlock()
-	if isKnown && !isStale {
+	switch {
+	case !isKnown:
+		if err := c.update(ctx, key); err != nil {
+			return time.Time{}, err
+		}
+	case isStale:
+		c.tryUpdate(ctx, key, refreshTime+handshakeTrips*roundTrip)
+	default:
 		return old.at(now), nil
 	}
-	if isKnown {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, refreshTime)
-		defer cancel()
+	now, _ = c.Estimate()
+	return now, nil
+}
+
+// postpone schedules the next request, in case the one at the given time gives no good estimate. The
+// caller holds c.mu.
+func (c *Clock) postpone(now time.Time) {
+	c.refresh, c.pause = now.Add(c.pause), min(pauseGrowth*c.pause, lifetime)
+}
+
+// tryUpdate waits for an update for at most the given time, because the server that it asks may hang
+// while that of the caller's key is well.
+//
+// go-redis closes the connection of a command whose deadline passes, so the request has only the
+// deadline of the client. It is canceled when the caller leaves, which ends its retries but lets a
+// reply that is on its way arrive.
+func (c *Clock) tryUpdate(ctx context.Context, key string, patience time.Duration) {
+	if end, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(end)/2) // The caller's own command is still to come.
 	}
+	request, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	var hungUp atomic.Bool // The caller has ended the request early, which is no failure of Redis.
+	go func() {
+		defer cancel()
+		err := c.update(request, key)
+		if err == nil || hungUp.Load() || errors.Is(err, redis.ErrClosed) {
+			return
+		}
+		c.failures.Log(request, slog.LevelWarn, "redispatterns: could not read the time of Redis; using the last estimate", "error", err)
+	}()
+	select {
+	case <-request.Done():
+	case <-ctx.Done():
+		hungUp.Store(true)
+	case <-time.After(patience):
+		if !topology.ObeysDeadlines(c.client.Redis) {
+			// Such a client drops a late reply, so only a longer wait can follow a server that has moved away.
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.roundTrip = max(c.roundTrip, refreshTime)
+		}
+	}
+}
+
+// update replaces the estimate by a new one from the server that has the key.
+func (c *Clock) update(ctx context.Context, key string) error {
 	e, err := c.ask(ctx, key)
 	if err != nil {
-		if isKnown {
-			return old.at(time.Now()), nil
-		}
-		return time.Time{}, err
-	}
-	if isKnown && old.maxError < e.maxError && old.at(e.local).Sub(e.server).Abs() <= e.maxError {
-		e.server, e.maxError = old.at(e.local), old.maxError // a slow reply that confirms the old estimate
+		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.current, c.refresh = e, e.local.Add(lifetime)
-	if e.maxError > goodError {
-		c.refresh = e.local.Add(time.Second)
+	c.roundTrip = 2 * e.maxError
+	old := c.current
+	isKnown := old.isValid(e.local)
+	if isKnown && old.maxError < e.maxError && old.at(e.local).Sub(e.server).Abs() <= e.maxError {
+		e.server, e.maxError = old.at(e.local), old.maxError // A slow reply confirms the old estimate.
 	}
-	return e.at(time.Now()), nil
+	c.current = e
+	switch {
+	case e.maxError <= goodError:
+		c.refresh, c.pause = e.local.Add(lifetime), firstPause
+	case !isKnown: // The first request often waits for a connection and for the script.
+		c.pause = firstPause
+		c.postpone(time.Now())
+	}
+	return nil
 }
 
 // ask asks Redis for the time. Redis read its clock at some time between the request and the reply.

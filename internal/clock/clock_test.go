@@ -2,6 +2,8 @@ package clock_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -51,6 +53,7 @@ func TestNow(t *testing.T) {
 		short, cancel = context.WithTimeout(ctx, time.Millisecond)
 		defer cancel()
 		now, err := c.Now(short, "k")
+		defer redistest.Sleep(time.Second) // The request ends in the background.
 		require.NoError(t, err, "the old estimate remains")
 		require.WithinDuration(t, time.Now().Add(ahead), now, time.Millisecond)
 	})
@@ -90,6 +93,84 @@ func TestSlowReplies(t *testing.T) {
 		time.Sleep(time.Hour)
 		require.Less(t, errorOf(), time.Millisecond, "a slow reply does not spoil a good estimate")
 	})
+}
+
+// distant returns a Clock behind a network, and the client for which it counts requests and connections.
+func distant(t *testing.T, s *redistest.Server, obeysDeadlines bool) (*clock.Clock, *redistest.Network, *redis.Client) {
+	network := s.Network(t)
+	rdb := network.Client(t, func(o *redis.Options) { o.ContextTimeoutEnabled = obeysDeadlines })
+	return clock.New(redistest.Must[*rediscall.Client](t)(rediscall.NewClient(rdb, 5*time.Second))), network, rdb
+}
+
+func TestDistantRedis(t *testing.T) {
+	t.Parallel()
+	for _, latency := range []time.Duration{20, 60, 120, 300} {
+		for _, obeysDeadlines := range []bool{true, false} {
+			latency := latency * time.Millisecond
+			t.Run(fmt.Sprint(latency, " deadlines ", obeysDeadlines), func(t *testing.T) {
+				redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+					c, network, rdb := distant(t, s, obeysDeadlines)
+					network.SetLatency(latency)
+					redistest.Must[time.Time](t)(c.Now(t.Context(), "k"))
+					trips := redistest.Count(rdb)
+					for began := time.Now(); time.Since(began) < 5*time.Minute; {
+						time.Sleep(250 * time.Millisecond)
+						now := redistest.Must[time.Time](t)(c.Now(t.Context(), "k"))
+						if time.Since(began) > 2*time.Second {
+							require.WithinDuration(t, time.Now(), now, latency/2)
+						}
+					}
+					require.InDelta(t, 7, trips.Trips(), 1, "three requests in the first minute, then one a minute")
+					require.EqualValues(t, 1, rdb.PoolStats().Misses, "one connection")
+				})
+			})
+		}
+	}
+}
+
+// After a failover, the server is far away and its clock differs.
+func TestRedisMovesAway(t *testing.T) {
+	t.Parallel()
+	for _, obeysDeadlines := range []bool{true, false} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			c, network, rdb := distant(t, s, obeysDeadlines)
+			redistest.Must[time.Time](t)(c.Now(t.Context(), "k"))
+			network.SetLatency(300 * time.Millisecond)
+			time.Sleep(time.Minute)
+			s.Mini.SetTime(time.Now().Add(time.Hour))
+			var now time.Time
+			for range 3 {
+				now = redistest.Must[time.Time](t)(c.Now(t.Context(), "k"))
+				time.Sleep(time.Second)
+			}
+			require.WithinDuration(t, time.Now().Add(time.Hour), now, 5*time.Second)
+			require.EqualValues(t, 1, rdb.PoolStats().Misses, "one connection")
+		})
+	}
+}
+
+func TestHangingRedisHardlyDelaysCallersAndIsLogged(t *testing.T) {
+	log := redistest.CaptureLog(t)
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		c, _, rdb := distant(t, s, true)
+		redistest.Must[time.Time](t)(c.Now(t.Context(), "k"))
+		rdb.AddHook(redistest.Around(func([]redis.Cmder, func() error) error {
+			time.Sleep(time.Second)
+			return errors.New("no reply")
+		}))
+		time.Sleep(time.Minute)
+		var waited time.Duration
+		for range 9 {
+			began := time.Now()
+			now := redistest.Must[time.Time](t)(c.Now(t.Context(), "k"))
+			require.WithinDuration(t, time.Now(), now, time.Millisecond)
+			waited += time.Since(began)
+			time.Sleep(time.Second)
+		}
+		require.Equal(t, 300*time.Millisecond, waited, "requests after 0, 1 and 5 seconds")
+	})
+	require.Len(t, log.Lines(), 1)
+	require.Regexp(t, "could not read the time of Redis.*no reply", log.Lines()[0])
 }
 
 func TestNowOnRealRedis(t *testing.T) {
