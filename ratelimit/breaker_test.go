@@ -3,10 +3,8 @@ package ratelimit_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -262,28 +260,6 @@ func TestOutageLongerThanAnEstimate(t *testing.T) {
 	})
 }
 
-// A distantConn delays each request, so that a handshake takes several times the latency.
-type distantConn struct {
-	net.Conn
-	latency time.Duration
-}
-
-func (c distantConn) Write(p []byte) (int, error) {
-	time.Sleep(c.latency)
-	return c.Conn.Write(p)
-}
-
-func distant(latency time.Duration) func(*redis.Options) {
-	return func(o *redis.Options) {
-		dial := o.Dialer
-		o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			time.Sleep(latency)
-			conn, err := dial(ctx, network, addr)
-			return distantConn{conn, latency}, err
-		}
-	}
-}
-
 // The Timeout covers a command, but not a command with a handshake.
 func TestProbeGetsThroughAHandshake(t *testing.T) {
 	t.Parallel()
@@ -291,7 +267,9 @@ func TestProbeGetsThroughAHandshake(t *testing.T) {
 		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 			latency := ms * time.Millisecond
 			take(t, must(t)(ratelimit.NewTokenBucket(client(t, s), "x", perDay(1000), nil)), "u", 1) // loads the script
-			l := must(t)(ratelimit.NewTokenBucket(s.Client(t, obeys, distant(latency)), "x", perDay(1000), &ratelimit.Options{Timeout: latency * 5 / 3}))
+			network := s.Network(t)
+			network.SetLatency(latency)
+			l := must(t)(ratelimit.NewTokenBucket(network.Client(t, obeys), "x", perDay(1000), &ratelimit.Options{Timeout: latency * 5 / 3}))
 			for range 3 {
 				require.Error(t, second(l.Allow(ctx, "u")), "at %v", latency)
 			}
@@ -325,61 +303,68 @@ func TestFinalRepliesOfADistantServerDoNotStopOthers(t *testing.T) {
 	})
 }
 
-// A replica is a client of a server that refuses writes while refusal is set. It takes every command for
-// a write, except the one that reads a block.
-type replica struct {
-	*faulty
-	refusal atomic.Pointer[reply]
-	peeking atomic.Bool // The limiter only reads, so scripts succeed.
-}
-
-func (c *replica) Process(ctx context.Context, cmd redis.Cmder) error {
-	isScript := cmd.Name() == "eval" || cmd.Name() == "evalsha"
-	readsBlock := isScript && len(cmd.Args()) == 4 && strings.Contains(cmd.Args()[3].(string), "block")
-	reads := cmd.Name() != "pexpire" && (c.peeking.Load() || readsBlock)
-	if refusal := c.refusal.Load(); refusal != nil && !reads && c.fault.Load() == nil {
-		return *refusal
-	}
-	return c.faulty.Process(ctx, cmd)
+func TestViewsShareTheCircuitBreaker(t *testing.T) {
+	t.Parallel()
+	onFaulty(t, func(t *testing.T, c *faulty) {
+		l := must(t)(ratelimit.NewTokenBucket(c, "x", perDay(1), nil))
+		c.set(c.replyTime(never))
+		for i := range 3 {
+			require.ErrorIs(t, second(l.WithLimit(perDay(2+i)).Allow(ctx, "u")), ratelimit.ErrNoReply)
+		}
+		began := time.Now()
+		require.ErrorIs(t, second(l.Allow(ctx, "u")), ratelimit.ErrUnavailable)
+		require.Equal(t, began, time.Now())
+	})
 }
 
 func TestBreakerOpensOnlyForWrites(t *testing.T) {
 	t.Parallel()
-	for _, refusal := range []reply{"READONLY You can't write against a read only replica.", "NOREPLICAS Not enough good replicas to write."} {
-		virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
-			c := &replica{faulty: &faulty{Client: s.Client(t, obeys)}}
-			l := must(t)(build(c, "x", perDay(2), &ratelimit.Options{Timeout: time.Second, BlockFor: time.Hour, OnFailure: ratelimit.FailOpen}))
-			take(t, l, "u", 1)
-			take(t, l, "blocked", 3)
-			onlyReads := func() {
-				t.Helper()
-				began := time.Now()
-				require.Equal(t, ratelimit.FromFailurePolicy, take(t, l, "u", 1).Source)
-				require.Equal(t, began, time.Now(), "at once")
-				c.peeking.Store(true)
-				defer c.peeking.Store(false)
-				require.False(t, take(t, l, "blocked", 1).Allowed)
-				r := peek(t, l, "u")
-				require.Equal(t, ratelimit.FromRedis, r.Source)
-				require.Equal(t, 1, r.Remaining)
-			}
-			c.refusal.Store(&refusal)
-			take(t, l, "u", 1)
-			onlyReads()
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		network := s.Network(t)
+		l := must(t)(build(network.Client(t, obeys), "x", perDay(2), &ratelimit.Options{
+			Timeout: time.Second, BlockFor: time.Hour, OnFailure: ratelimit.FailOpen,
+		}))
+		take(t, l, "u", 1)
+		take(t, l, "blocked", 3)
+		requireOnlyReads := func() {
+			t.Helper()
+			began := time.Now()
+			require.Equal(t, ratelimit.FromFailurePolicy, take(t, l, "u", 1).Source)
+			require.Equal(t, began, time.Now(), "at once")
+			require.False(t, take(t, l, "blocked", 1).Allowed)
+			r := peek(t, l, "u")
+			require.Equal(t, ratelimit.FromRedis, r.Source)
+			require.Equal(t, 1, r.Remaining)
+		}
+		network.Begin(redistest.ReadOnly)
+		take(t, l, "u", 1)
+		requireOnlyReads()
 
-			c.set(c.replyTime(never))
-			for i := range 5 {
-				took, _ := takes(ctx, l, "u")
-				require.Equal(t, i < 3, took > 0, "a replica that hangs opens the breaker for reads too")
-			}
-			c.heal()
-			time.Sleep(3 * time.Second)
-			onlyReads()
+		network.Begin(redistest.Loading)
+		for i := range 5 {
+			took, _ := takes(ctx, l, "u")
+			require.Equal(t, i < 3, took > 0, "further failures open the breaker for reads too")
+		}
+		network.Begin(redistest.ReadOnly)
+		time.Sleep(2 * time.Second)
+		requireOnlyReads()
 
-			c.refusal.Store(nil)
-			time.Sleep(time.Second)
-			require.Equal(t, ratelimit.FromRedis, take(t, l, "u", 1).Source)
-			time.Sleep(time.Minute) // until the probes have ended
-		})
-	}
+		network.End()
+		time.Sleep(time.Second)
+		require.Equal(t, ratelimit.FromRedis, take(t, l, "u", 1).Source)
+	})
+}
+
+func TestBreakerOpensOnAPrimaryWithoutReplicas(t *testing.T) {
+	t.Parallel()
+	s, _ := redistest.Own(t)
+	c := client(t, s)
+	l := must(t)(algorithms["token bucket"](c, "x", perDay(5), &ratelimit.Options{BlockFor: time.Hour}))
+	take(t, l, "u", 1)
+	require.NoError(t, c.ConfigSet(ctx, "min-replicas-to-write", "1").Err())
+	require.ErrorContains(t, second(l.Allow(ctx, "u")), "NOREPLICAS")
+	require.Equal(t, 4, peek(t, l, "u").Remaining)
+	require.ErrorContains(t, second(l.Allow(ctx, "u")), "not asked because it is unavailable: NOREPLICAS")
+	require.NoError(t, c.ConfigSet(ctx, "min-replicas-to-write", "0").Err())
+	redistest.Eventually(t, func() bool { return second(l.Allow(ctx, "u")) == nil }, "the breaker has closed")
 }

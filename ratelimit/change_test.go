@@ -152,33 +152,3 @@ func TestUntaggedState(t *testing.T) {
 		}
 	})
 }
-
-func TestWithLimit(t *testing.T) {
-	withPlans(t, func(t *testing.T, l *ratelimit.Limiter, p *plan) {
-		if strings.Contains(t.Name(), "rule") {
-			require.ErrorContains(t, second(l.WithLimit(perDay(5)).Allow(ctx, "u")), "use Rule.LimitFor")
-			return
-		}
-		p.set(perDay(8))
-		require.Equal(t, 3, admit(t, l.WithLimit(perDay(3)), 4))
-		require.Equal(t, 5, peek(t, l, "u").Remaining)
-		require.Equal(t, 20, admit(t, l.WithLimit(ratelimit.Unlimited), 20))
-		for op, call := range everyCall(l.WithLimit(perDay(-1)), "u") {
-			require.ErrorContains(t, call(ctx), "WithLimit: Limit.Events is -1", op)
-		}
-	})
-}
-
-func TestViewsShareTheCircuitBreaker(t *testing.T) {
-	t.Parallel()
-	onFaulty(t, func(t *testing.T, c *faulty) {
-		l := must(t)(ratelimit.NewTokenBucket(c, "x", perDay(1), nil))
-		c.set(c.replyTime(never))
-		for i := range 3 {
-			require.ErrorIs(t, second(l.WithLimit(perDay(2+i)).Allow(ctx, "u")), ratelimit.ErrNoReply)
-		}
-		began := time.Now()
-		require.ErrorIs(t, second(l.Allow(ctx, "u")), ratelimit.ErrUnavailable)
-		require.Equal(t, began, time.Now())
-	})
-}

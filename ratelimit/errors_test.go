@@ -3,8 +3,6 @@ package ratelimit_test
 import (
 	"context"
 	"errors"
-	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,45 +46,4 @@ func TestErrorHidesAKeyThatRedisQuotes(t *testing.T) {
 	s.Mini.SetError("NOPERM User app has no permissions to access the 'ratelimit:x:secret' key")
 	require.EqualError(t, second(l.Allow(ctx, "secret")),
 		`ratelimit: allow "x": Redis is unavailable: NOPERM User app has no permissions to access the 'ratelimit:x:...' key`)
-}
-
-func TestObserveSeesAFailureOfLimitFor(t *testing.T) {
-	t.Parallel()
-	for name, build := range algorithms {
-		var seen []ratelimit.Event
-		l := must(t)(build(client(t, redistest.Mini(t)), "x", perDay(9), &ratelimit.Options{
-			LimitFor: func(context.Context, string) (ratelimit.Limit, error) { return ratelimit.Limit{}, io.EOF },
-			Observe:  func(_ context.Context, e ratelimit.Event) { seen = append(seen, e) },
-		}))
-		for _, call := range everyCall(l, "u") {
-			require.ErrorIs(t, call(ctx), io.EOF)
-		}
-		require.Len(t, seen, 3, "%s: all but Peek and Reset", name)
-		for _, e := range seen {
-			require.ErrorIs(t, e.Err, io.EOF)
-			require.Equal(t, "u", e.Key)
-		}
-	}
-}
-
-func TestFailurePolicyIsLogged(t *testing.T) {
-	for name, build := range algorithms {
-		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-			log := redistest.CaptureLog(t)
-			for _, observe := range []func(context.Context, ratelimit.Event){nil, func(context.Context, ratelimit.Event) {}} {
-				l := must(t)(build(client(t, s), "x", perDay(99), &ratelimit.Options{OnFailure: ratelimit.FailOpen, Observe: observe}))
-				for _, failure := range []string{"", "OOM no memory", "OOM no memory", "", "OOM no memory", ""} {
-					s.Mini.SetError(failure)
-					take(t, l, "secret", 1)
-				}
-			}
-			lines := log.Lines()
-			require.Len(t, lines, 4, "%s: two without an observer, and two with one", name)
-			for pair := range slices.Chunk(lines, 2) {
-				require.Regexp(t, "WARN.*limiter=x policy=FailOpen .*OOM", pair[0])
-				require.NotContains(t, pair[0], "secret")
-				require.Contains(t, pair[1], "Redis is back")
-			}
-		})
-	}
 }

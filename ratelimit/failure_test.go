@@ -2,6 +2,7 @@ package ratelimit_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -262,58 +263,6 @@ func TestFailLocal(t *testing.T) {
 	}
 }
 
-func TestBadArguments(t *testing.T) {
-	t.Parallel()
-	c := client(t, redistest.Mini(t))
-	sent := redistest.Count(c)
-	for name, build := range algorithms {
-		l := must(t)(build(c, "x", ratelimit.PerMinute(5), nil))
-		for op, call := range everyCall(l, "") {
-			require.ErrorContains(t, call(ctx), "the key is empty", op)
-		}
-		for _, n := range []int{0, -1} {
-			_, err := l.AllowN(ctx, "u", n)
-			require.ErrorContains(t, err, "must be at least 1")
-			_, err = l.WaitN(ctx, "u", n)
-			require.ErrorContains(t, err, "must be at least 1")
-		}
-		for want, limit := range map[string]ratelimit.Limit{
-			"the limit is unset": {}, "Limit.Per is 0s, must be": {Events: 1},
-			"Limit.Per is -1s": {Events: 1, Per: -time.Second}, "Limit.Per is 1µs": {Events: 1, Per: time.Microsecond},
-			"Limit.Per is 2562047h47m16.854775807s": {Events: 1, Per: 1<<63 - 1}, "Limit.Events is -1": ratelimit.PerMinute(-1),
-			"Limit.Events is 9007199254740992": ratelimit.PerHour(1 << 53), "Limit.Burst is -1": {Events: 1, Per: time.Second, Burst: -1},
-		} {
-			_, err := build(c, "x", limit, nil)
-			require.ErrorContains(t, err, want, name)
-		}
-		for want, opts := range map[string]*ratelimit.Options{
-			"Options.Timeout is -1s": {Timeout: -time.Second}, "Options.DenyCache is -1": {DenyCache: -1}, "Options.OnFailure is 4": {OnFailure: 4},
-			"Options.BlockFor is -1s": {BlockFor: -time.Second}, "Options.BlockFor is 15ns": {BlockFor: 15}, "Options.MaxWait is -1s": {MaxWait: -time.Second},
-			"Options.Namespace and Options.Prefix": {Namespace: "a:", Prefix: "b:"},
-		} {
-			_, err := build(c, "x", ratelimit.PerSecond(1), opts)
-			require.ErrorContains(t, err, want)
-		}
-		_, err := build(nil, "x", ratelimit.PerSecond(1), nil)
-		require.EqualError(t, err, `ratelimit: new limiter "x": the client is nil`)
-		_, err = build(c, "", ratelimit.PerSecond(1), nil)
-		require.ErrorContains(t, err, "the name is empty")
-		_, err = build(c, "a:b", ratelimit.PerSecond(1), nil)
-		require.ErrorContains(t, err, `the name "a:b" has a colon`)
-		ended, cancel := context.WithCancel(ctx)
-		cancel()
-		for op, call := range everyCall(l, "u") {
-			require.ErrorIs(t, call(ended), context.Canceled, op)
-		}
-	}
-	require.Zero(t, sent.Trips())
-	for _, l := range []*ratelimit.Limiter{nil, {}} {
-		for op, call := range everyCall(l, "u") {
-			require.ErrorContains(t, call(ctx), "constructor", op)
-		}
-	}
-}
-
 // outage returns a limiter that counts in this process.
 func outage(t *testing.T, s *redistest.Server, build constructor, limit ratelimit.Limit) *ratelimit.Limiter {
 	c := &faulty{Client: client(t, s)}
@@ -348,4 +297,26 @@ func TestFailLocalRulesOfAnAllowedEvent(t *testing.T) {
 			require.Zero(t, rule.RetryAfter)
 		}
 	})
+}
+
+func TestFailurePolicyIsLogged(t *testing.T) {
+	for name, build := range algorithms {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			log := redistest.CaptureLog(t)
+			for _, observe := range []func(context.Context, ratelimit.Event){nil, func(context.Context, ratelimit.Event) {}} {
+				l := must(t)(build(client(t, s), "x", perDay(99), &ratelimit.Options{OnFailure: ratelimit.FailOpen, Observe: observe}))
+				for _, failure := range []string{"", "OOM no memory", "OOM no memory", "", "OOM no memory", ""} {
+					s.Mini.SetError(failure)
+					take(t, l, "secret", 1)
+				}
+			}
+			lines := log.Lines()
+			require.Len(t, lines, 4, "%s: two without an observer, and two with one", name)
+			for pair := range slices.Chunk(lines, 2) {
+				require.Regexp(t, "WARN.*limiter=x policy=FailOpen .*OOM", pair[0])
+				require.NotContains(t, pair[0], "secret")
+				require.Contains(t, pair[1], "Redis is back")
+			}
+		})
+	}
 }

@@ -1,8 +1,6 @@
 package ratelimit_test
 
 import (
-	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,113 +11,6 @@ import (
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
-
-func TestFixedWindowLabels(t *testing.T) {
-	t.Parallel()
-	berlin, err := time.LoadLocation("Europe/Berlin")
-	require.NoError(t, err)
-	at := time.Date(2026, 10, 25, 12, 34, 56, 789e6, time.UTC) // the day on which summer time ends: 25 hours
-	for _, c := range []struct {
-		limit ratelimit.Limit
-		label string
-		long  time.Duration
-	}{
-		{ratelimit.PerSecond(1), "2026-10-25T12:34:56", time.Second},
-		{ratelimit.PerMinute(1), "2026-10-25T12:34", time.Minute},
-		{ratelimit.PerHour(1), "2026-10-25T12", time.Hour},
-		{perDay(1), "2026-10-25", 24 * time.Hour},
-		{ratelimit.Limit{Events: 1, Per: 90 * time.Second}, "2026-10-25T12:34:30/1m30s", 90 * time.Second},
-		{ratelimit.Limit{Events: 1, Per: 5 * time.Minute}, "2026-10-25T12:30/5m0s", 5 * time.Minute},
-		{ratelimit.Limit{Events: 1, Per: 250 * time.Millisecond}, "2026-10-25T12:34:56.750000/250ms", 250 * time.Millisecond},
-		{ratelimit.Daily(1, nil), "2026-10-25", 24 * time.Hour},
-		{ratelimit.Daily(1, berlin), "2026-10-25+02:00", 25 * time.Hour},
-		{ratelimit.Weekly(1, berlin), "2026-W43+02:00", 7*24*time.Hour + time.Hour},
-		{ratelimit.Monthly(1, berlin), "2026-10+02:00", 31*24*time.Hour + time.Hour},
-	} {
-		start, stop, label := ratelimit.WindowAt(c.limit, at)
-		require.Equal(t, c.label, label)
-		require.Equal(t, c.long, stop.Sub(start), label)
-		require.False(t, at.Before(start) || !at.Before(stop))
-	}
-}
-
-// No two windows of a key that differ in length or place have the same Redis key, nor do windows of
-// different keys.
-func TestFixedWindowKeysAreUnique(t *testing.T) {
-	t.Parallel()
-	tokyo := time.FixedZone("", 9*60*60)
-	limits := []ratelimit.Limit{ratelimit.Daily(1, tokyo), ratelimit.Weekly(1, nil), ratelimit.Weekly(1, tokyo), ratelimit.Monthly(1, nil), ratelimit.Monthly(1, tokyo)}
-	for _, per := range []time.Duration{
-		time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, time.Minute, 5 * time.Minute, 90 * time.Second, time.Hour,
-		24 * time.Hour, 48 * time.Hour, 7 * 24 * time.Hour, time.Hour + time.Second,
-	} {
-		limits = append(limits, ratelimit.Limit{Events: 1, Per: per})
-	}
-	seen := map[string]string{}
-	for _, limit := range limits {
-		at := time.Date(2026, 8, 9, 0, 0, 0, 0, time.UTC)
-		for range 50 {
-			start, stop, label := ratelimit.WindowAt(limit, at)
-			at = stop
-			for _, key := range []string{"a", "a:2026-08-09T12", "a:b", "a:2026-08-09"} {
-				name := key + ":" + label
-				of := fmt.Sprint(key, " ", start.UnixMicro(), " ", stop.UnixMicro())
-				if other, ok := seen[name]; ok {
-					require.Equal(t, other, of, name)
-				}
-				seen[name] = of
-			}
-		}
-	}
-}
-
-// Every quarter of an hour, a clock on the wall is read. A day has begun once the clock has shown
-// midnight or has been set past it.
-func TestCalendarWindowsAgainstAClockOnTheWall(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		zone string
-		year int
-	}{
-		{"Asia/Tokyo", 2024}, {"Europe/Berlin", 2024}, {"America/Sao_Paulo", 2018}, {"America/Havana", 2024}, {"Asia/Beirut", 2022},
-		{"Australia/Lord_Howe", 2024}, {"Pacific/Apia", 2011}, {"Asia/Kolkata", 2024}, {"America/St_Johns", 2006}, {"Africa/Cairo", 2014},
-	} {
-		loc, err := time.LoadLocation(c.zone)
-		require.NoError(t, err)
-		for kind, limit := range map[string]ratelimit.Limit{
-			"day": ratelimit.Daily(1, loc), "week": ratelimit.Weekly(1, loc), "month": ratelimit.Monthly(1, loc),
-		} {
-			var latest, begins time.Time // the latest date that the clock has shown, and when its window began
-			var shown, before string
-			_, stop, _ := ratelimit.WindowAt(limit, time.Date(c.year, 1, 1, 0, 0, 0, 0, time.UTC))
-			for at := stop; at.Year() <= c.year; at = at.Add(15 * time.Minute) {
-				y, m, d := at.In(loc).Date()
-				if date := time.Date(y, m, d, 0, 0, 0, 0, time.UTC); date.After(latest) {
-					latest = date
-					shown = date.Format("2006-01-02")
-					switch kind {
-					case "week":
-						year, week := date.ISOWeek()
-						shown = fmt.Sprintf("%d-W%02d", year, week)
-					case "month":
-						shown = date.Format("2006-01")
-					}
-				}
-				if shown != before {
-					before, begins = shown, at
-				} else if at.Sub(begins) > 3*time.Hour && at.Sub(begins)%(5*time.Hour) != 0 {
-					continue // the clock was not set back just now
-				}
-				start, stop, label := ratelimit.WindowAt(limit, at)
-				require.True(t, strings.HasPrefix(label, shown), "%s, %s at %v: %s, not %s", c.zone, kind, at.In(loc), label, shown)
-				require.True(t, start.Equal(begins), "%s, %s at %v: begins %v, not %v", c.zone, kind, at.In(loc), start, begins)
-				require.True(t, at.Before(stop))
-				_, next, _ := ratelimit.WindowAt(limit, start.Add(-time.Microsecond))
-				require.True(t, next.Equal(start), "%s, %s: the window before ends when this begins", c.zone, kind)
-			}
-		}
-	}
-}
 
 func TestCalendarLimits(t *testing.T) {
 	t.Parallel()

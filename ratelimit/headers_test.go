@@ -2,6 +2,7 @@ package ratelimit_test
 
 import (
 	"net/http"
+	"strconv"
 	"testing"
 	"time"
 
@@ -106,4 +107,23 @@ func TestStackedRulesShareOnlyTheirCommonNames(t *testing.T) {
 			"RateLimit":        {`"x/ab";a=8;w=60, "x/a";a=2;w=60`, `"x/c";a=6;w=60`},
 		}, fields(get(h, "u")))
 	})
+}
+
+func TestResetAsEpoch(t *testing.T) {
+	t.Parallel()
+	for name, afterMinute := range map[string]int64{"fixed window": 60, "sliding window": 81} {
+		for _, legacy := range []bool{false, true} {
+			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+				l := must(t)(algorithms[name](client(t, s), "x", ratelimit.PerMinute(1), nil))
+				h := l.Middleware(user, &ratelimit.MiddlewareOptions{ResetAsEpoch: true, LegacyHeaders: legacy})(hello)
+				minute := time.Now().Truncate(time.Minute).Add(time.Minute)
+				redistest.Sleep(time.Until(minute) + 20100*time.Millisecond)
+				allowed, denied := get(h, "u"), get(h, "u")
+				want := strconv.FormatInt(minute.Unix()+afterMinute, 10)
+				require.Equal(t, want, allowed.Header.Get("X-RateLimit-Reset"), name)
+				require.Equal(t, want, denied.Header.Get("X-RateLimit-Reset"), name)
+				require.Contains(t, []string{"40", "60"}, denied.Header.Get("Retry-After"), "stays in seconds")
+			})
+		}
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"runtime"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -271,25 +270,6 @@ func TestClientIPWithAHugeHeader(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	require.NoError(t, err)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
-}
-
-func TestResetAsEpoch(t *testing.T) {
-	t.Parallel()
-	for name, afterMinute := range map[string]int64{"fixed window": 60, "sliding window": 81} {
-		for _, legacy := range []bool{false, true} {
-			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-				l := must(t)(algorithms[name](client(t, s), "x", ratelimit.PerMinute(1), nil))
-				h := l.Middleware(user, &ratelimit.MiddlewareOptions{ResetAsEpoch: true, LegacyHeaders: legacy})(hello)
-				minute := time.Now().Truncate(time.Minute).Add(time.Minute)
-				redistest.Sleep(time.Until(minute) + 20100*time.Millisecond)
-				allowed, denied := get(h, "u"), get(h, "u")
-				want := strconv.FormatInt(minute.Unix()+afterMinute, 10)
-				require.Equal(t, want, allowed.Header.Get("X-RateLimit-Reset"), name)
-				require.Equal(t, want, denied.Header.Get("X-RateLimit-Reset"), name)
-				require.Contains(t, []string{"40", "60"}, denied.Header.Get("Retry-After"), "stays in seconds")
-			})
-		}
-	}
 }
 
 func TestDryRun(t *testing.T) {

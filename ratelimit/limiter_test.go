@@ -1,6 +1,7 @@
 package ratelimit_test
 
 import (
+	"context"
 	"runtime"
 	"strings"
 	"sync"
@@ -162,4 +163,72 @@ func TestLimiterKeepsOnlyACopyOfTheKey(t *testing.T) {
 			runtime.KeepAlive(l)
 		})
 	}
+}
+
+func TestBadArguments(t *testing.T) {
+	t.Parallel()
+	c := client(t, redistest.Mini(t))
+	sent := redistest.Count(c)
+	for name, build := range algorithms {
+		l := must(t)(build(c, "x", ratelimit.PerMinute(5), nil))
+		for op, call := range everyCall(l, "") {
+			require.ErrorContains(t, call(ctx), "the key is empty", op)
+		}
+		for _, n := range []int{0, -1} {
+			_, err := l.AllowN(ctx, "u", n)
+			require.ErrorContains(t, err, "must be at least 1")
+			_, err = l.WaitN(ctx, "u", n)
+			require.ErrorContains(t, err, "must be at least 1")
+		}
+		for want, limit := range map[string]ratelimit.Limit{
+			"the limit is unset": {}, "Limit.Per is 0s, must be": {Events: 1},
+			"Limit.Per is -1s": {Events: 1, Per: -time.Second}, "Limit.Per is 1µs": {Events: 1, Per: time.Microsecond},
+			"Limit.Per is 2562047h47m16.854775807s": {Events: 1, Per: 1<<63 - 1}, "Limit.Events is -1": ratelimit.PerMinute(-1),
+			"Limit.Events is 9007199254740992": ratelimit.PerHour(1 << 53), "Limit.Burst is -1": {Events: 1, Per: time.Second, Burst: -1},
+		} {
+			_, err := build(c, "x", limit, nil)
+			require.ErrorContains(t, err, want, name)
+		}
+		for want, opts := range map[string]*ratelimit.Options{
+			"Options.Timeout is -1s": {Timeout: -time.Second}, "Options.DenyCache is -1": {DenyCache: -1}, "Options.OnFailure is 4": {OnFailure: 4},
+			"Options.BlockFor is -1s": {BlockFor: -time.Second}, "Options.BlockFor is 15ns": {BlockFor: 15}, "Options.MaxWait is -1s": {MaxWait: -time.Second},
+			"Options.Namespace and Options.Prefix": {Namespace: "a:", Prefix: "b:"},
+		} {
+			_, err := build(c, "x", ratelimit.PerSecond(1), opts)
+			require.ErrorContains(t, err, want)
+		}
+		_, err := build(nil, "x", ratelimit.PerSecond(1), nil)
+		require.EqualError(t, err, `ratelimit: new limiter "x": the client is nil`)
+		_, err = build(c, "", ratelimit.PerSecond(1), nil)
+		require.ErrorContains(t, err, "the name is empty")
+		_, err = build(c, "a:b", ratelimit.PerSecond(1), nil)
+		require.ErrorContains(t, err, `the name "a:b" has a colon`)
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		for op, call := range everyCall(l, "u") {
+			require.ErrorIs(t, call(ended), context.Canceled, op)
+		}
+	}
+	require.Zero(t, sent.Trips())
+	for _, l := range []*ratelimit.Limiter{nil, {}} {
+		for op, call := range everyCall(l, "u") {
+			require.ErrorContains(t, call(ctx), "constructor", op)
+		}
+	}
+}
+
+func TestWithLimit(t *testing.T) {
+	withPlans(t, func(t *testing.T, l *ratelimit.Limiter, p *plan) {
+		if strings.Contains(t.Name(), "rule") {
+			require.ErrorContains(t, second(l.WithLimit(perDay(5)).Allow(ctx, "u")), "use Rule.LimitFor")
+			return
+		}
+		p.set(perDay(8))
+		require.Equal(t, 3, admit(t, l.WithLimit(perDay(3)), 4))
+		require.Equal(t, 5, peek(t, l, "u").Remaining)
+		require.Equal(t, 20, admit(t, l.WithLimit(ratelimit.Unlimited), 20))
+		for op, call := range everyCall(l.WithLimit(perDay(-1)), "u") {
+			require.ErrorContains(t, call(ctx), "WithLimit: Limit.Events is -1", op)
+		}
+	})
 }

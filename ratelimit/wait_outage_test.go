@@ -13,43 +13,32 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-// outages are the ways in which a faulty client can fail.
-var outages = map[string]func(c *faulty) func(context.Context) error{
-	"stall":         func(c *faulty) func(context.Context) error { return c.replyTime(never) },
-	"disconnection": func(*faulty) func(context.Context) error { return refuses },
-	"LOADING": func(*faulty) func(context.Context) error {
-		return func(context.Context) error { return reply("LOADING Redis is loading the dataset in memory") }
-	},
-}
-
 // queued returns a limiter of 5 events a second, and n callers that have been waiting for 1.5 seconds.
-func queued(t *testing.T, s *redistest.Server, build constructor, n int, opts ratelimit.Options) (*ratelimit.Limiter, *faulty, []*waitCall) {
-	c := &faulty{Client: s.Client(t, obeys)}
+func queued(t *testing.T, s *redistest.Server, build constructor, n int, opts ratelimit.Options) (*ratelimit.Limiter, *redistest.Network, []*waitCall) {
+	network := s.Network(t)
+	c := network.Client(t, obeys)
 	t.Cleanup(func() { // until the probes have ended
-		c.heal()
+		network.End()
 		redistest.Sleep(time.Minute)
 	})
 	opts.Timeout = 500 * time.Millisecond
 	l := must(t)(build(c, "x", ratelimit.PerSecond(5), &opts))
 	waits := startWaits(t, l, n)
 	redistest.Sleep(1500 * time.Millisecond)
-	return l, c, waits
+	return l, network, waits
 }
 
-func TestQueuedWaitersOutliveTenSeconds(t *testing.T) {
-	t.Parallel()
-	for name, policy := range map[string]ratelimit.FailurePolicy{
-		"stall": ratelimit.FailWithError, "disconnection": ratelimit.FailOpen, "LOADING": ratelimit.FailLocal,
-	} {
-		t.Run(name, func(t *testing.T) {
+// requirePaceThroughOutages checks for each kind of outage that all callers are served, in order, no
+// faster than the limit allows, and hardly later than the outage makes necessary. The policies take turns.
+func requirePaceThroughOutages(t *testing.T, build constructor, callers int, length time.Duration) {
+	policies := []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailOpen, ratelimit.FailClosed, ratelimit.FailLocal}
+	for i, outage := range redistest.Outages {
+		t.Run(string(outage), func(t *testing.T) {
 			t.Parallel()
-			virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
-				const callers = 75 // A fixed window reserves 55 of them at once.
+			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 				began := time.Now()
-				_, c, waits := queued(t, s, build, callers, ratelimit.Options{OnFailure: policy})
-				c.set(outages[name](c))
-				time.Sleep(10 * time.Second)
-				c.heal()
+				_, network, waits := queued(t, s, build, callers, ratelimit.Options{OnFailure: policies[i%len(policies)]})
+				<-network.Interrupt(outage, length)
 				var times []time.Time
 				for _, w := range waits {
 					times = append(times, w.served(t))
@@ -58,8 +47,24 @@ func TestQueuedWaitersOutliveTenSeconds(t *testing.T) {
 				for i := 10; i < callers; i++ {
 					require.GreaterOrEqual(t, times[i].Sub(times[i-10]), time.Second, "at most twice the limit in a second")
 				}
-				require.Less(t, times[callers-1].Sub(began), (callers/5+10+3)*time.Second)
+				require.Less(t, times[callers-1].Sub(began), time.Duration(callers/5+3)*time.Second+length)
 			})
+		})
+	}
+}
+
+func TestQueuedWaitersOutliveTenSeconds(t *testing.T) {
+	t.Parallel()
+	requirePaceThroughOutages(t, algorithms["token bucket"], 30, 10*time.Second)
+}
+
+func TestHundredsOfWaitersOutliveAShortOutage(t *testing.T) {
+	t.Parallel()
+	redistest.Slow(t)
+	for name, build := range algorithms {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			requirePaceThroughOutages(t, build, 200, 2*time.Second)
 		})
 	}
 }
@@ -71,8 +76,8 @@ func TestPolicyDecidesForWaitersInALongOutage(t *testing.T) {
 		ratelimit.FailOpen: nil, ratelimit.FailLocal: nil,
 	} {
 		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-			_, c, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{OnFailure: policy})
-			c.set(refuses)
+			_, network, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{OnFailure: policy})
+			network.Begin(redistest.Loading)
 			struck, last := time.Now(), waits[len(waits)-1]
 			<-last.done
 			require.ErrorIs(t, last.err, want)
@@ -86,10 +91,10 @@ func TestPolicyDecidesForWaitersWhoseTimeIsUp(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []ratelimit.FailurePolicy{ratelimit.FailWithError, ratelimit.FailOpen} {
 		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-			l, c, _ := queued(t, s, algorithms["token bucket"], 25, ratelimit.Options{OnFailure: policy})
+			l, network, _ := queued(t, s, algorithms["token bucket"], 25, ratelimit.Options{OnFailure: policy})
 			soon, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
-			time.AfterFunc(time.Millisecond, func() { c.set(c.replyTime(never)) })
+			time.AfterFunc(time.Millisecond, func() { network.Begin(redistest.Stall) })
 			r, err := l.Wait(soon, "u")
 			require.Error(t, soon.Err())
 			if policy == ratelimit.FailOpen {
@@ -108,8 +113,8 @@ func TestPolicyDecidesForWaitersWhoseTimeIsUp(t *testing.T) {
 func TestWaiterWhoseReplyWasLostSaysSo(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		_, c, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{})
-		c.set(c.replyTime(never))
+		_, network, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{})
+		network.Begin(redistest.Stall)
 		unknown := 0
 		for _, w := range waits {
 			if <-w.done; errors.Is(w.err, ratelimit.ErrNoReply) {
@@ -123,8 +128,8 @@ func TestWaiterWhoseReplyWasLostSaysSo(t *testing.T) {
 func TestWaitersCanCancelInAnOutage(t *testing.T) {
 	log := redistest.CaptureLog(t)
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		_, c, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{Observe: func(context.Context, ratelimit.Event) {}})
-		c.set(refuses)
+		_, network, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{Observe: func(context.Context, ratelimit.Event) {}})
+		network.Begin(redistest.Loading)
 		redistest.Sleep(5 * time.Second)
 		canceled := time.Now()
 		for _, w := range waits[:29] {
@@ -133,12 +138,12 @@ func TestWaitersCanCancelInAnOutage(t *testing.T) {
 			}
 		}
 		require.Equal(t, canceled, time.Now())
-		c.heal()
+		network.End()
 		require.WithinDuration(t, canceled, waits[29].served(t), time.Second)
 	})
 	lines := log.Lines()
 	require.Len(t, lines, 2)
-	require.Regexp(t, "WARN.*waiters keep their places.*limiter=x.*connection refused", lines[0])
+	require.Regexp(t, "WARN.*waiters keep their places.*limiter=x.*LOADING", lines[0])
 	require.Contains(t, lines[1], "Redis is back")
 }
 

@@ -2,7 +2,9 @@ package ratelimit_test
 
 import (
 	"context"
+	"math/rand/v2"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -289,5 +291,152 @@ func TestResetFreesTheQueue(t *testing.T) {
 				w.served(t)
 			}
 		}
+	})
+}
+
+// A waitCall is a call of WaitN in virtual time.
+type waitCall struct {
+	stop context.CancelFunc
+	done chan struct{}
+	at   time.Time // when it returned
+	err  error
+}
+
+// startWait returns when the call sleeps or has returned.
+func startWait(l *ratelimit.Limiter, key string, n int) *waitCall {
+	ctx, stop := context.WithCancel(ctx)
+	w := &waitCall{stop: stop, done: make(chan struct{})}
+	go func() {
+		defer close(w.done)
+		_, w.err = l.WaitN(ctx, key, n)
+		w.at = time.Now()
+	}()
+	synctest.Wait()
+	return w
+}
+
+func startWaits(t *testing.T, l *ratelimit.Limiter, n int) (calls []*waitCall) {
+	for range n {
+		calls = append(calls, startWait(l, "u", 1))
+	}
+	t.Cleanup(func() {
+		for _, w := range slices.Backward(calls) {
+			_ = w.cancel()
+		}
+	})
+	return calls
+}
+
+func (w *waitCall) cancel() error {
+	w.stop()
+	synctest.Wait()
+	<-w.done
+	return w.err
+}
+
+func (w *waitCall) served(t *testing.T) time.Time {
+	t.Helper()
+	<-w.done
+	require.NoError(t, w.err)
+	return w.at
+}
+
+// Two processes cancel in turns, so that hardly a reservation is the last one.
+func TestCanceledWaitsDelayOthersLittle(t *testing.T) {
+	t.Parallel()
+	everyKind(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		process := func() *ratelimit.Limiter {
+			return must(t)(build(s.Client(t, neverFull), "x", ratelimit.PerSecond(2), nil))
+		}
+		a, b, other := process(), process(), process()
+		began := time.Now()
+		take(t, other, "u", 2)
+		as, bs := startWaits(t, a, 8), startWaits(t, b, 8)
+		survivor := startWait(other, "u", 1)
+		for i := range as {
+			require.ErrorIs(t, as[i].cancel(), context.Canceled)
+			require.ErrorIs(t, bs[i].cancel(), context.Canceled)
+		}
+		r := take(t, other, "u", 1)
+		require.False(t, r.Allowed)
+		require.LessOrEqual(t, r.RetryAfter, 3*time.Second)
+		require.LessOrEqual(t, survivor.served(t).Sub(began), 3*time.Second, "its own second, one more, and two reservations")
+		redistest.Sleep(time.Minute)
+		require.Zero(t, ratelimit.Lines(a)+ratelimit.Lines(b)+ratelimit.Lines(other))
+	})
+}
+
+func TestCancellationsKeepOrderAndLimit(t *testing.T) {
+	withPlans(t, func(t *testing.T, l *ratelimit.Limiter, p *plan) {
+		const per = 300 * time.Millisecond
+		p.set(ratelimit.Limit{Events: 1, Per: per})
+		time.Sleep(time.Until(time.Now().Truncate(per).Add(per)))
+		random := rand.New(rand.NewPCG(1, 2))
+		var calls []*waitCall
+		for range 16 {
+			if calls = append(calls, startWait(l, "u", 1)); random.IntN(2) == 0 {
+				_ = calls[random.IntN(len(calls))].cancel()
+			}
+		}
+		var last time.Time
+		for i, w := range calls {
+			if <-w.done; w.err == nil {
+				require.GreaterOrEqual(t, w.at.Sub(last), per, "waiter %d", i)
+				last = w.at
+			}
+		}
+	})
+}
+
+func TestNoProcessStarves(t *testing.T) {
+	t.Parallel()
+	for _, per := range []time.Duration{40 * time.Second, time.Minute, 2 * time.Minute} {
+		everyKind(t, func(t *testing.T, s *redistest.Server, build constructor) {
+			limit, began := ratelimit.Limit{Events: 1, Per: per}, time.Now()
+			startWaits(t, must(t)(build(client(t, s), "x", limit, nil)), 8)
+			distant := &faulty{Client: client(t, s)}
+			distant.set(distant.replyTime(10 * time.Millisecond))
+			require.NoError(t, second(must(t)(build(distant, "x", limit, nil)).Wait(ctx, "u")))
+			require.Less(t, time.Since(began), 5*per)
+		})
+	}
+}
+
+func TestQueuedWaitersKeepUpWithAFastRate(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		c := &faulty{Client: s.Client(t, neverFull)}
+		l := must(t)(algorithms["token bucket"](c, "x", ratelimit.PerSecond(10), nil))
+		take(t, l, "u", 10)
+		c.set(c.replyTime(400 * time.Millisecond))
+		began := time.Now()
+		for _, w := range startWaits(t, l, 60) {
+			require.Less(t, w.served(t).Sub(began), 10*time.Second, "one at a time would take 20s")
+		}
+	})
+}
+
+func TestMaxWait(t *testing.T) {
+	t.Parallel()
+	everyKind(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		l := must(t)(build(client(t, s), "x", ratelimit.PerSecond(1), &ratelimit.Options{MaxWait: 4500 * time.Millisecond}))
+		began, waits := time.Now(), startWaits(t, l, 8)
+		for i, w := range waits[:5] {
+			require.WithinDuration(t, began.Add(time.Duration(i)*time.Second), w.served(t), time.Millisecond)
+		}
+		for _, w := range waits[5:] {
+			require.ErrorIs(t, w.cancel(), ratelimit.ErrLimited)
+			require.Equal(t, began, w.at, "at once")
+		}
+	})
+}
+
+func TestMaxWaitLeavesTheTimeout(t *testing.T) {
+	t.Parallel()
+	onFaulty(t, func(t *testing.T, c *faulty) {
+		l := must(t)(ratelimit.NewTokenBucket(c, "x", perDay(1), &ratelimit.Options{MaxWait: time.Millisecond}))
+		c.set(c.replyTime(100 * time.Millisecond))
+		require.NoError(t, second(l.Wait(ctx, "u")))
+		require.EqualError(t, second(l.Wait(ctx, "u")), `ratelimit: wait "x": limited`)
 	})
 }

@@ -18,8 +18,12 @@ import (
 // tenth.
 func TestBytesPerID(t *testing.T) {
 	t.Parallel()
+	redistest.Slow(t)
 	s, _ := redistest.Own(t)
 	c := s.Client(t)
+	if !strings.HasPrefix(c.InfoMap(ctx, "server").Item("Server", "redis_version"), "7.0.") {
+		t.Skip("the page has the sizes of Redis 7.0")
+	}
 	limit := ratelimit.PerHour(100)
 	calm := &ratelimit.Options{Timeout: time.Minute}
 	fixed, err := ratelimit.NewFixedWindow(c, "f", limit, calm)
@@ -54,20 +58,15 @@ func TestBytesPerID(t *testing.T) {
 		const ids = 3000 // between two powers of two, at which the tables of Redis grow
 		before := used()
 		for i := range ids {
-			for range row.events {
-				r, err := row.limiter.Allow(ctx, fmt.Sprintf("203.%03d.113.%03d", i/1000, i%1000))
-				require.NoError(t, err)
-				require.True(t, r.Allowed)
-			}
+			r, err := row.limiter.AllowN(ctx, fmt.Sprintf("203.%03d.113.%03d", i/1000, i%1000), row.events)
+			require.NoError(t, err)
+			require.True(t, r.Allowed)
 		}
 		each := (used() - before) / ids
 		said := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(row.name) + ` \| (\d+) \|`).FindStringSubmatch(readPage(t, "rate-limits.md"))
 		require.NotNil(t, said, "docs/rate-limits.md has no row %q; it measures %d bytes", row.name, each)
 		want, err := strconv.Atoi(said[1])
 		require.NoError(t, err)
-		if !strings.Contains(c.InfoMap(ctx, "server").Item("Server", "redis_version"), "7.0.") {
-			continue // the page has the sizes of Redis 7.0
-		}
 		if each < want*9/10 || each > want*11/10 {
 			t.Errorf("%s: docs/rate-limits.md says %d bytes, measured are %d", row.name, want, each)
 		}

@@ -1,4 +1,4 @@
-package ratelimit_test
+package clientip_test
 
 import (
 	"context"
@@ -13,8 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
-	"github.com/redispatterns/redispatterns/ratelimit"
+	"github.com/redispatterns/redispatterns/ratelimit/internal/clientip"
 )
+
+func behind(header, proxies string) func(*http.Request) (string, error) {
+	return clientip.FromHeader(header, []netip.Prefix{netip.MustParsePrefix(proxies)})
+}
 
 func headerKey(header, peer string, lines ...string) (string, error) {
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
@@ -23,10 +27,10 @@ func headerKey(header, peer string, lines ...string) (string, error) {
 	for _, line := range lines {
 		r.Header.Add(header, line)
 	}
-	return ratelimit.HeaderIP(header, netip.MustParsePrefix("10.0.0.0/8"))(r)
+	return behind(header, "10.0.0.0/8")(r)
 }
 
-func TestHeaderIP(t *testing.T) {
+func TestFromHeader(t *testing.T) {
 	t.Parallel()
 	const proxy, visitor, visitor6 = "10.0.0.1", "192.0.2.1", "2001:db8::/64"
 	key := redistest.Must[string](t)
@@ -61,7 +65,8 @@ func TestHeaderIP(t *testing.T) {
 		require.Equal(t, "203.0.113.7", key(headerKey(test.header, "203.0.113.7:80", test.lines...)), "not from a proxy: %v", test)
 	}
 	for _, header := range []string{"", "X-Real-IP:", "X Real IP"} {
-		require.ErrorContains(t, second(headerKey(header, proxy)), "must be a name such as X-Real-IP")
+		_, err := headerKey(header, proxy)
+		require.ErrorContains(t, err, "must be a name such as X-Real-IP")
 	}
 }
 
@@ -85,7 +90,7 @@ func TestUnixPeer(t *testing.T) {
 		t.Skip(err)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		key, err := ratelimit.ClientIP(netip.MustParsePrefix(r.FormValue("proxy")))(r)
+		key, err := behind("X-Forwarded-For", r.FormValue("proxy"))(r)
 		if err != nil {
 			key = err.Error()
 		}
@@ -102,7 +107,8 @@ func TestUnixPeer(t *testing.T) {
 		require.Equal(t, want, redistest.Body(t, redistest.Must[*http.Response](t)(nginx.RoundTrip(r))), proxy)
 	}
 
-	overTCP := httptest.NewRequestWithContext(context.WithValue(ctx, http.LocalAddrContextKey, &net.TCPAddr{}), http.MethodGet, "/", nil)
+	overTCP := httptest.NewRequestWithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{}), http.MethodGet, "/", nil)
 	overTCP.RemoteAddr = "@"
-	require.ErrorContains(t, second(ratelimit.ClientIP()(overTCP)), "no client address")
+	_, err = clientip.FromHeader("X-Forwarded-For", nil)(overTCP)
+	require.ErrorContains(t, err, "no client address")
 }

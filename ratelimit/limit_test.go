@@ -2,9 +2,9 @@ package ratelimit_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/gob"
 	"encoding/json"
-	"flag"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -157,11 +157,6 @@ func TestLimitSurvivesTextAndJSON(t *testing.T) {
 			requireLimitSurvives(t, limit)
 			requireLimitSurvives(t, limit.StartingAt(time.Unix(random.Int64N(1<<32), 5)))
 		}
-		if loc != nil {
-			summer := time.Date(2030, 7, 1, 0, 0, 0, 0, loc)
-			start, _, _ := ratelimit.WindowAt(throughJSON(t, ratelimit.Daily(1, loc)), summer)
-			require.WithinDuration(t, summer, start, 0, "a misleading name does not count: %v", loc)
-		}
 	}
 }
 
@@ -184,8 +179,6 @@ func TestLimitInAZoneOfItsOwn(t *testing.T) {
 	office, err := time.LoadLocationFromTZData("Office", data)
 	require.NoError(t, err)
 	limit := ratelimit.Monthly(1, office).StartingAt(time.Date(2030, 1, 15, 0, 0, 0, 0, office))
-	start, _, _ := ratelimit.WindowAt(limit, time.Date(2030, 8, 1, 0, 0, 0, 0, office))
-	require.Equal(t, "2030-07-15T00:00:00+02:00", start.Format(time.RFC3339))
 	c := client(t, redistest.Mini(t))
 	must(t)(ratelimit.NewFixedWindow(c, "x", limit, nil))
 	require.ErrorContains(t, second(ratelimit.NewFixedWindow(c, "x", throughJSON(t, limit), nil)), `unknown time zone "Office"`)
@@ -212,42 +205,41 @@ func TestLimitEmbeddedInAStruct(t *testing.T) {
 	}
 }
 
-func TestSpecInJSON(t *testing.T) {
+func TestStartingAtForEachCustomer(t *testing.T) {
 	t.Parallel()
-	before := ratelimit.Monthly(1, nil)
-	for data, want := range map[string]ratelimit.Limit{
-		`"5\/s"`: ratelimit.PerSecond(5), `{"Events":5,"Per":1000000000,"Burst":0}`: ratelimit.PerSecond(5), `null`: before,
-	} {
-		spec := ratelimit.Spec{Limit: before}
-		require.NoError(t, json.Unmarshal([]byte(data), &spec))
-		require.Equal(t, want, spec.Limit)
-	}
-	for data, cause := range map[string]string{
-		`["10/s", "100/min"]`: "list of limits", `100`: "must be a string", `""`: "empty", `"1,5/s"`: "ambiguous", `{"Rate":5,"Per":1000000000}`: "unknown field",
-		`{"Events":5,"Per":60}`: "Limit.Per", `{"Events":5,"Per":1000000000,"Schedule":"year UTC"}`: "Limit.Schedule",
-	} {
-		spec := ratelimit.Spec{Limit: before}
-		require.ErrorContains(t, json.Unmarshal([]byte(data), &spec), cause)
-		require.Equal(t, before, spec.Limit)
-	}
-	for _, invalid := range []ratelimit.Limit{ratelimit.PerHour(-1), {Events: 5}, perDay(5).StartingAt(time.Now())} {
-		require.ErrorContains(t, second(json.Marshal(ratelimit.Spec{Limit: invalid})), "marshal limit")
+	for _, name := range []string{"fixed window", "rules", "rule of bucket"} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			now := time.Now().Truncate(time.Second)
+			renewal := map[string]time.Time{"a": now.Add(50 * time.Hour), "b": now.Add(200 * time.Hour)}
+			l := must(t)(algorithms[name](client(t, s), "x", ratelimit.Monthly(2, nil), &ratelimit.Options{
+				DenyCache: 100,
+				LimitFor: func(_ context.Context, customer string) (ratelimit.Limit, error) {
+					return ratelimit.Monthly(2, locationNamed(t, "Asia/Tokyo")).StartingAt(renewal[customer]), nil
+				},
+			}))
+			for customer, at := range renewal {
+				require.True(t, take(t, l, customer, 2).Allowed, name)
+				require.Equal(t, time.Until(at), take(t, l, customer, 1).RetryAfter, name)
+			}
+			redistest.Sleep(time.Until(renewal["a"]) - time.Second)
+			require.False(t, take(t, l, "a", 1).Allowed, name)
+			redistest.Sleep(time.Second)
+			require.True(t, take(t, l, "a", 2).Allowed, name)
+			require.Equal(t, 150*time.Hour, take(t, l, "b", 1).RetryAfter, name)
+			require.NoError(t, l.Reset(ctx, "b"))
+			require.True(t, take(t, l, "b", 2).Allowed, name)
+			require.ErrorContains(t, second(l.Allow(ctx, "unknown")), "StartingAt is zero", name)
+		})
 	}
 }
 
-func TestSpecAsAFlag(t *testing.T) {
+func TestStartingAtNeedsACalendar(t *testing.T) {
 	t.Parallel()
-	var usage strings.Builder
-	flags := flag.NewFlagSet("api", flag.ContinueOnError)
-	flags.SetOutput(&usage)
-	var a, b ratelimit.Spec
-	flags.Var(&a, "a", "first")
-	flags.TextVar(&b, "b", ratelimit.Spec{Limit: ratelimit.PerMinute(100)}, "second")
-	flags.PrintDefaults()
-	require.Contains(t, usage.String(), "first\n")
-	require.Contains(t, usage.String(), "second (default 100/min)\n")
-	require.NoError(t, flags.Parse([]string{"-a=unlimited", "-b=5/s"}))
-	require.ErrorContains(t, flags.Parse([]string{"-a=1.000/s"}), "ambiguous")
-	require.Equal(t, ratelimit.Unlimited, a.Limit)
-	require.Equal(t, ratelimit.PerSecond(5), b.Limit)
+	c := client(t, redistest.Mini(t))
+	for name, build := range algorithms {
+		for _, plain := range []ratelimit.Limit{perDay(5), perDay(0), {}} {
+			require.ErrorContains(t, second(build(c, "x", plain.StartingAt(time.Now()), nil)), "StartingAt needs a calendar limit", name)
+		}
+	}
+	require.Equal(t, ratelimit.Unlimited, ratelimit.Unlimited.StartingAt(time.Now()))
 }

@@ -3,6 +3,7 @@ package ratelimit_test
 import (
 	"context"
 	"errors"
+	"io"
 	"math"
 	"sync/atomic"
 	"testing"
@@ -150,5 +151,24 @@ func TestRefundAfterAnotherPeriod(t *testing.T) {
 				require.InDelta(t, before, peek(t, l, "u").Remaining, 5)
 			})
 		})
+	}
+}
+
+func TestObserveSeesAFailureOfLimitFor(t *testing.T) {
+	t.Parallel()
+	for name, build := range algorithms {
+		var seen []ratelimit.Event
+		l := must(t)(build(client(t, redistest.Mini(t)), "x", perDay(9), &ratelimit.Options{
+			LimitFor: func(context.Context, string) (ratelimit.Limit, error) { return ratelimit.Limit{}, io.EOF },
+			Observe:  func(_ context.Context, e ratelimit.Event) { seen = append(seen, e) },
+		}))
+		for _, call := range everyCall(l, "u") {
+			require.ErrorIs(t, call(ctx), io.EOF)
+		}
+		require.Len(t, seen, 3, "%s: all but Peek and Reset", name)
+		for _, e := range seen {
+			require.ErrorIs(t, e.Err, io.EOF)
+			require.Equal(t, "u", e.Key)
+		}
 	}
 }
