@@ -87,7 +87,7 @@ const (
 // LockerID returns the ID of the Locker that made a token. It reports false for a value of another
 // form, such as the token of another library.
 func LockerID(token string) (string, bool) {
-	if len(token) != tokenLen {
+	if len(token) != tokenLen || token[LockerIDLen] != '-' {
 		return "", false
 	}
 	return token[:LockerIDLen], true

@@ -1,0 +1,240 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
+	"github.com/redispatterns/redispatterns/internal/keyscan"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/rediskey"
+	"github.com/redispatterns/redispatterns/lock"
+)
+
+// A Lock is a lock that is held, or the running work of a Once.
+type Lock struct {
+	Kind      LockKind `json:"kind"`
+	Name      string   `json:"name"`
+	ID        string   `json:"id,omitempty"`    // It identifies the work of a Once.
+	Label     string   `json:"label,omitempty"` // Readers, permits and other libraries have none.
+	Lease     string   `json:"lease,omitempty"` // It is the Lease.ID of an exclusive holder, as in logs.
+	Holders   int64    `json:"holders"`
+	Waiters   int64    `json:"waiters"` // At most 100 of each process are counted.
+	TTLMillis int64    `json:"ttl_ms"`  // The lock expires after this time unless it is renewed.
+}
+
+// A LockKind tells how a lock is held.
+type LockKind string
+
+const (
+	LockMutex     LockKind = "mutex" // The writer of an RWMutex is one too.
+	LockReaders   LockKind = "readers"
+	LockSemaphore LockKind = "semaphore"
+	LockOnce      LockKind = "once"
+)
+
+// Locks returns the held locks and the running work with the given prefix, ordered by name.
+func (in *Inspector) Locks(ctx context.Context, prefix string) ([]Lock, error) {
+	if prefix == "" {
+		return nil, errors.New("the prefix is empty: without one, locks cannot be told from other keys")
+	}
+	if err := rediskey.CheckPrefix(prefix); err != nil {
+		return nil, err
+	}
+	locks := []Lock{}
+	err := in.scan(ctx, keyscan.Escape(prefix)+"*", func(keys []string) error {
+		var names []string
+		for _, key := range keys {
+			name := strings.TrimPrefix(key, prefix)
+			if _, _, isOnce := lockfmt.ParseOnce(name); isOnce || rediskey.CheckName(name) == nil {
+				names = append(names, name)
+			}
+		}
+		stored, err := in.readLocks(ctx, prefix, names)
+		if err != nil {
+			return err
+		}
+		held, err := in.describeLocks(ctx, slices.DeleteFunc(stored, func(s storedLock) bool { return s.check() != nil }))
+		locks = append(locks, held...)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	compare := func(a, b Lock) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) }
+	slices.SortFunc(locks, compare)
+	return slices.CompactFunc(locks, func(a, b Lock) bool { return compare(a, b) == 0 }), nil
+}
+
+// Lock returns the lock with the given name. An empty prefix stands for lock.Options.NoPrefix. The
+// error wraps ErrNotFound if the lock is free, but not if its key holds something else.
+func (in *Inspector) Lock(ctx context.Context, prefix, name string) (Lock, error) {
+	if err := cmp.Or(rediskey.CheckPrefix(prefix), rediskey.CheckName(name)); err != nil {
+		return Lock{}, err
+	}
+	stored, err := in.readLocks(ctx, prefix, []string{name})
+	if err != nil {
+		return Lock{}, err
+	}
+	if err := stored[0].check(); err != nil {
+		return Lock{}, err
+	}
+	held, err := in.describeLocks(ctx, stored)
+	if err != nil {
+		return Lock{}, err
+	}
+	return held[0], nil
+}
+
+// ReleaseLock takes a lock away from its holders, as Mutex.ForceUnlock does, and returns the lock as
+// it was. It fails where Lock does, so it never deletes a key that is no lock.
+func (in *Inspector) ReleaseLock(ctx context.Context, prefix, name string, apply bool) (Lock, error) {
+	held, err := in.Lock(ctx, prefix, name)
+	if err != nil || !apply {
+		return held, err
+	}
+	locks, err := lock.New(in.Client, &lock.Options{Prefix: prefix, NoPrefix: prefix == "", TTL: timeout})
+	if err != nil {
+		return held, err
+	}
+	defer locks.Close()
+	return held, locks.Mutex(name).ForceUnlock(ctx)
+}
+
+// lockKey reports whether key belongs to a Locker with this prefix. Each such key has a TTL.
+func lockKey(key, prefix string) (ours, needsTTL bool) {
+	ours = strings.HasPrefix(key, prefix)
+	return ours, ours
+}
+
+// A storedLock is what Redis has under the key of a lock.
+type storedLock struct {
+	prefix, name string
+	value        string // It may be a token, so it must not be printed.
+	isString     bool
+	pttl         int64
+}
+
+func (s storedLock) isShared() bool { return s.value == lockfmt.Readers || s.value == lockfmt.Permits }
+
+// maxLockValue is far above the length of any library's token. No more than this is read of a value.
+const maxLockValue = 1024
+
+// otherThanLock matches keys that can look like the lock of another library, because they are strings
+// with a TTL: the state of the other packages, and the companions of a Locker with a longer prefix.
+var otherThanLock = regexp.MustCompile(`^(ratelimit|ranking):|~(fence|label|result|once):`)
+
+// check returns an error unless s is a lock that is held.
+func (s storedLock) check() error {
+	const noKey, noTTL = -2, -1 // These are replies to PTTL.
+	key := s.prefix + s.name
+	_, isOurToken := lockfmt.LockerID(s.value)
+	isJSON := strings.IndexAny(s.value, "{[") == 0
+	mayBeForeignToken := len(s.value) <= maxLockValue && !isJSON && !otherThanLock.MatchString(key)
+	switch {
+	case !s.isString:
+		return fmt.Errorf("the key %q is no lock: it is not a string", key)
+	case s.pttl == noTTL:
+		return fmt.Errorf("the key %q is no lock: it has no TTL", key)
+	case s.pttl == noKey || s.value == "":
+		return fmt.Errorf("lock %q: %w, so nobody holds it", s.name, ErrNotFound)
+	case !isOurToken && !s.isShared() && !mayBeForeignToken: // This includes finished work.
+		return fmt.Errorf("the key %q is no lock: its value is not a holder's token", key)
+	}
+	return nil
+}
+
+// readLocks reads the keys of locks in one round trip.
+func (in *Inspector) readLocks(ctx context.Context, prefix string, names []string) ([]storedLock, error) {
+	values, ttls := make([]*redis.StringCmd, len(names)), make([]*redis.IntCmd, len(names))
+	var cmds []redis.Cmder
+	for i, name := range names {
+		values[i] = redis.NewStringCmd(ctx, "getrange", prefix+name, 0, maxLockValue)
+		ttls[i] = redis.NewIntCmd(ctx, "pttl", prefix+name)
+		cmds = append(cmds, values[i], ttls[i])
+	}
+	if err := in.sendLockReads(ctx, cmds); err != nil {
+		return nil, err
+	}
+	stored := make([]storedLock, len(names))
+	for i, name := range names {
+		stored[i] = storedLock{prefix, name, values[i].Val(), values[i].Err() == nil, ttls[i].Val()}
+	}
+	return stored, nil
+}
+
+// describeLocks adds what the companions and labels say. It does not call Mutex.Status, which takes two
+// round trips for each lock and fails while a slot moves.
+func (in *Inspector) describeLocks(ctx context.Context, stored []storedLock) ([]Lock, error) {
+	clock := redis.NewTimeCmd(ctx, "time")
+	if slices.ContainsFunc(stored, storedLock.isShared) {
+		if err := in.sendLockReads(ctx, []redis.Cmder{clock}); err != nil {
+			return nil, err
+		}
+	}
+	afterNow := "(" + strconv.FormatInt(clock.Val().UnixMilli(), 10)
+	waiters, holders := make([]*redis.IntCmd, len(stored)), make([]*redis.IntCmd, len(stored))
+	labels := make([]*redis.StringCmd, len(stored))
+	var cmds []redis.Cmder
+	for i, s := range stored {
+		waiters[i] = redis.NewIntCmd(ctx, "zcard", lockfmt.Companion(s.prefix, lockfmt.Queue, s.name))
+		cmds = append(cmds, waiters[i])
+		if s.isShared() {
+			holders[i] = redis.NewIntCmd(ctx, "zcount", lockfmt.Companion(s.prefix, lockfmt.Holders, s.name), afterNow, "+inf")
+			cmds = append(cmds, holders[i])
+		} else if id, ok := lockfmt.LockerID(s.value); ok {
+			labels[i] = redis.NewStringCmd(ctx, "get", lockfmt.LabelKey(s.prefix, id))
+			cmds = append(cmds, labels[i])
+		}
+	}
+	if err := in.sendLockReads(ctx, cmds); err != nil {
+		return nil, err
+	}
+	locks := make([]Lock, len(stored))
+	for i, s := range stored {
+		l := Lock{Kind: LockMutex, Name: s.name, Holders: 1, Waiters: waiters[i].Val(), TTLMillis: s.pttl}
+		switch s.value {
+		case lockfmt.Readers:
+			l.Kind, l.Holders = LockReaders, holders[i].Val()
+		case lockfmt.Permits:
+			l.Kind, l.Holders = LockSemaphore, holders[i].Val()
+		default:
+			l.Lease = lockfmt.LeaseID(s.value)
+		}
+		if name, id, ok := lockfmt.ParseOnce(s.name); ok {
+			l.Kind, l.Name, l.ID = LockOnce, name, id
+		}
+		if labels[i] != nil {
+			l.Label = labels[i].Val()
+		}
+		locks[i] = l
+	}
+	return locks, nil
+}
+
+// sendLockReads sends reads in one pipeline. A missing key or one of another type is not a failure: its
+// command keeps the error.
+func (in *Inspector) sendLockReads(ctx context.Context, cmds []redis.Cmder) error {
+	client, err := rediscall.NewClient(in.Client, timeout)
+	if err != nil {
+		return err
+	}
+	_, err = rediscall.Repeat(ctx, client, "", func(ctx context.Context) (struct{}, error) {
+		_ = client.Pipelined(ctx, cmds...)
+		for _, cmd := range cmds {
+			if err := cmd.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
+				return struct{}{}, err
+			}
+		}
+		return struct{}{}, nil
+	})
+	return err
+}
