@@ -55,3 +55,37 @@ func TestAllowAllRefundsAfterACancellation(t *testing.T) {
 		require.Equal(t, 5, peek(t, l, "u").Remaining)
 	})
 }
+
+func TestForN(t *testing.T) {
+	t.Parallel()
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		c := client(t, s)
+		requests, tokens := must(t)(build(c, "requests", perDay(10), nil)), must(t)(build(c, "tokens", perDay(90), nil))
+		requireRemaining := func(want ...int) {
+			t.Helper()
+			require.Equal(t, want, []int{peek(t, requests, "u").Remaining, peek(t, tokens, "u").Remaining})
+		}
+		allow := func(targets ...ratelimit.Target) ratelimit.Result {
+			t.Helper()
+			return redistest.Must[ratelimit.Result](t)(ratelimit.AllowAll(ctx, targets...))
+		}
+		r := allow(requests.For("u"), tokens.ForN("u", 40))
+		requireRemaining(9, 50)
+		for _, cost := range []int{0, 60} {
+			require.NoError(t, r.SetCost(ctx, cost))
+			requireRemaining(9, 90-cost)
+		}
+		require.False(t, allow(requests.For("u"), tokens.ForN("u", 40)).Allowed)
+		require.Equal(t, ratelimit.Never, allow(requests.For("u"), tokens.ForN("u", 91)).RetryAfter)
+		require.ErrorContains(t, second(ratelimit.AllowAll(ctx, requests.For("u"), tokens.ForN("u", 0))), "the cost is 0, must be at least 1")
+		requireRemaining(9, 30)
+		require.NoError(t, r.Refund(ctx))
+		requireRemaining(10, 90)
+
+		require.NoError(t, allow(tokens.ForN("u", 1), requests.For("u")).SetCost(ctx, 5))
+		requireRemaining(9, 85)
+		unlimited := must(t)(build(c, "unlimited", ratelimit.Unlimited, nil))
+		require.NoError(t, allow(requests.For("u"), unlimited.ForN("u", 40)).SetCost(ctx, 5))
+		requireRemaining(8, 85)
+	})
+}

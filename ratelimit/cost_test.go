@@ -13,6 +13,7 @@ import (
 // costs are the budgets for the allocations of a decision with a fresh context: two more than measured.
 var costs = map[string]struct{ allowed, denied, looked float64 }{
 	"fixed window":    {24, 27, 27}, // a denial needs three fewer during a flood
+	"anchored window": {27, 27, 27},
 	"sliding window":  {29, 28, 28},
 	"sliding counter": {28, 27, 27},
 	"token bucket":    {29, 28, 28},
@@ -69,7 +70,7 @@ func TestDenyCacheCosts(t *testing.T) {
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	c := client(t, redistest.Real(t))
-	for name, most := range map[string]int64{"token bucket": 130, "sliding counter": 120, "fixed window": 120, "sliding window": 128 * 25} {
+	for name, most := range map[string]int64{"token bucket": 130, "sliding counter": 120, "anchored window": 120, "fixed window": 120, "sliding window": 128 * 25} {
 		prefix := redistest.ID()
 		take(t, must(t)(algorithms[name](c, "x", perCentury(1_000_000), &ratelimit.Options{Prefix: prefix})), "user42", 128)
 		keys := c.Keys(ctx, prefix+"*").Val()

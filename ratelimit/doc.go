@@ -16,6 +16,9 @@
 // [NewFixedWindow] counts events per minute, day or month. It is the cheapest, and the
 // right choice for quotas, but can allow twice the limit around the end of a window.
 //
+// [NewAnchoredWindow] is a fixed window that begins at each key's first event instead of
+// following the clock, as in ulule/limiter and express-rate-limit.
+//
 // [NewSlidingWindow] keeps a sliding window log. It is exact, but needs memory for each
 // event. Use it for small limits that must hold, such as login attempts.
 //
@@ -25,7 +28,8 @@
 // [NewTokenBucket] allows bursts and then a steady rate. It uses GCRA, the generic cell rate
 // algorithm, which stores the time at which the bucket will be full.
 //
-// [NewRules] applies several limits to one key, and [AllowAll] combines different keys.
+// [NewRules] applies several limits to one key, and [AllowAll] combines different keys,
+// each with its own cost if it comes from [Limiter.ForN].
 //
 // # Changing limits
 //

@@ -2,6 +2,8 @@ package ratelimit_test
 
 import (
 	"context"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -318,5 +320,33 @@ func TestFailurePolicyIsLogged(t *testing.T) {
 				require.Contains(t, pair[1], "Redis is back")
 			}
 		})
+	}
+}
+
+// Redis and the local fallback get the same random calls, and must give the same results.
+func TestFailLocalAgreesWithRedis(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"token bucket", "anchored window"} {
+		for seed := range 2 * uint64(redistest.Long().Seconds()) {
+			t.Run(fmt.Sprint(name, " ", seed), func(t *testing.T) {
+				t.Parallel()
+				redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+					var p plan
+					limit := ratelimit.Limit{Events: 7, Per: 3 * time.Second}
+					shared := must(t)(algorithms[name](client(t, s), "x", limit, p.options()))
+					full, opts := &faulty{Client: client(t, s)}, p.options()
+					full.set(func(context.Context) error { return reply("OOM no memory") }) // It fails without a delay.
+					opts.OnFailure = ratelimit.FailLocal
+					local := must(t)(algorithms[name](full, "x", limit, opts))
+					random := rand.New(rand.NewPCG(redistest.FirstSeed()+seed, 0))
+					compareTwins(t, random, shared, local, func() {
+						if limit.Events = 3 + random.IntN(9); name == "token bucket" {
+							limit.Burst = 10 * random.IntN(3)
+						}
+						p.set(limit)
+					})
+				})
+			})
+		}
 	}
 }

@@ -17,6 +17,7 @@ func TestHeadersOfEachAlgorithm(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string][]string{
 		"fixed window":    {`"x";a=5;w=40`, `"x";a=4;w=40`, `"x";a=0;w=40`},
+		"anchored window": {`"x";a=5;w=60`, `"x";a=4;w=40`, `"x";a=0;w=40`},
 		"sliding window":  {`"x";a=5;w=60`, `"x";a=4;w=40`, `"x";a=0;w=40`},
 		"sliding counter": {`"x";a=5;w=41`, `"x";a=4;w=41`, `"x";a=0;w=41`},
 		"token bucket":    {`"x";a=5;w=10`, `"x";a=5;w=10`, `"x";a=0;w=10`},

@@ -29,6 +29,7 @@ type constructor func(redispatterns.Client, string, ratelimit.Limit, *ratelimit.
 
 var algorithms = map[string]constructor{
 	"fixed window":    patiently(ratelimit.NewFixedWindow),
+	"anchored window": patiently(ratelimit.NewAnchoredWindow),
 	"sliding window":  patiently(ratelimit.NewSlidingWindow),
 	"sliding counter": patiently(ratelimit.NewSlidingCounter),
 	"token bucket":    patiently(ratelimit.NewTokenBucket),

@@ -64,6 +64,38 @@ func (m *windowModel) correct(at, _ int64, limit ratelimit.Limit, from, to int) 
 	m.overdrawn[start] = m.counts[start] > limit.Events && (m.overdrawn[start] || to > from)
 }
 
+// An anchoredModel begins a window with the first event. A window without events has not begun.
+type anchoredModel struct {
+	start int64
+	count int
+}
+
+func (*anchoredModel) asked(int64, ratelimit.Limit, int) {}
+
+func (m *anchoredModel) used(now int64, limit ratelimit.Limit) int {
+	if now >= m.start+limit.Per.Microseconds() {
+		return 0
+	}
+	return m.count
+}
+
+func (m *anchoredModel) fits(now int64, limit ratelimit.Limit, n int) bool {
+	return m.used(now, limit)+n <= limit.Events
+}
+
+func (m *anchoredModel) add(now int64, limit ratelimit.Limit, n int) {
+	if m.used(now, limit) == 0 {
+		*m = anchoredModel{start: now}
+	}
+	m.count += n
+}
+
+func (m *anchoredModel) correct(at, _ int64, _ ratelimit.Limit, from, to int) {
+	if at >= m.start {
+		m.count = max(m.count+to-from, 0)
+	}
+}
+
 // A logModel knows every event.
 type logModel struct{ times []int64 }
 
@@ -178,6 +210,7 @@ func TestAgainstModels(t *testing.T) {
 		model func() model
 	}{
 		"fixed window":    {algorithms["fixed window"], fixed},
+		"anchored window": {algorithms["anchored window"], func() model { return &anchoredModel{} }},
 		"sliding window":  {algorithms["sliding window"], func() model { return &logModel{} }},
 		"sliding counter": {algorithms["sliding counter"], counter},
 		"token bucket":    {algorithms["token bucket"], bucket},

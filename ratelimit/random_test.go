@@ -34,6 +34,10 @@ var most = map[string]func(all []*admission, a *admission, limit ratelimit.Limit
 	"sliding window": func(all []*admission, a *admission, limit ratelimit.Limit) (got, allowed int) {
 		return sum(all, a.to-limit.Per+2*time.Microsecond, a.from) + a.cost, limit.Events // Redis counts whole microseconds
 	},
+	// A lost reply can start a window unseen. But any period overlaps at most two windows.
+	"anchored window": func(all []*admission, a *admission, limit ratelimit.Limit) (got, allowed int) {
+		return sum(all, a.to-limit.Per, a.from) + a.cost, 2 * limit.Events
+	},
 	"token bucket":   inBucket,
 	"rules":          inWindow,
 	"rule of bucket": inBucket,

@@ -392,6 +392,9 @@ func TestNoProcessStarves(t *testing.T) {
 	t.Parallel()
 	for _, per := range []time.Duration{40 * time.Second, time.Minute, 2 * time.Minute} {
 		everyKind(t, func(t *testing.T, s *redistest.Server, build constructor) {
+			if strings.Contains(t.Name(), "anchored") {
+				t.Skip("without reservations, processes compete for each window")
+			}
 			limit, began := ratelimit.Limit{Events: 1, Per: per}, time.Now()
 			startWaits(t, must(t)(build(client(t, s), "x", limit, nil)), 8)
 			distant := &faulty{Client: client(t, s)}

@@ -26,6 +26,7 @@ func perDecade(events int) ratelimit.Limit {
 var algorithms = map[string]func(redispatterns.Client, string, ratelimit.Limit, *ratelimit.Options) (*ratelimit.Limiter, error){
 	"fixed window": ratelimit.NewFixedWindow, "sliding window": ratelimit.NewSlidingWindow,
 	"sliding counter": ratelimit.NewSlidingCounter, "token bucket": ratelimit.NewTokenBucket,
+	"anchored window": ratelimit.NewAnchoredWindow,
 	"rules": func(c redispatterns.Client, name string, limit ratelimit.Limit, o *ratelimit.Options) (*ratelimit.Limiter, error) {
 		return ratelimit.NewRules(c, name, []ratelimit.Rule{{Name: "a", Limit: limit}, {Name: "b", Limit: limit, Algorithm: ratelimit.TokenBucket}}, o)
 	},
@@ -132,12 +133,12 @@ func (c *check) countedLimits(loses bool) {
 		acknowledged, unknown, allowed atomic.Int64
 	}
 	counts := map[string]*count{}
-	for _, name := range []string{"fixed window", "sliding counter", "sliding window"} {
+	for _, name := range []string{"fixed window", "anchored window", "sliding counter", "sliding window"} {
 		n := &count{}
 		var err error
-		n.tight, err = algorithms[name](c.client, "tight-"+name[len(name)-6:], perDecade(narrow), nil)
+		n.tight, err = algorithms[name](c.client, "tight "+name, perDecade(narrow), nil)
 		require.NoError(c, err)
-		n.roomy, err = algorithms[name](c.client, "roomy-"+name[len(name)-6:], perDecade(wide), nil)
+		n.roomy, err = algorithms[name](c.client, "roomy "+name, perDecade(wide), nil)
 		require.NoError(c, err)
 		counts[name] = n
 	}

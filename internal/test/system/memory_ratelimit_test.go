@@ -28,6 +28,8 @@ func TestBytesPerID(t *testing.T) {
 	calm := &ratelimit.Options{Timeout: time.Minute}
 	fixed, err := ratelimit.NewFixedWindow(c, "f", limit, calm)
 	require.NoError(t, err)
+	anchored, err := ratelimit.NewAnchoredWindow(c, "a", limit, calm)
+	require.NoError(t, err)
 	sliding, err := ratelimit.NewSlidingWindow(c, "s", limit, calm)
 	require.NoError(t, err)
 	counter, err := ratelimit.NewSlidingCounter(c, "c", limit, calm)
@@ -49,7 +51,8 @@ func TestBytesPerID(t *testing.T) {
 		limiter *ratelimit.Limiter
 		events  int
 	}{
-		{"fixed window", fixed, 1}, {"sliding window, 1 event", sliding, 1}, {"sliding window, 10 events", sliding, 10},
+		{"fixed window", fixed, 1}, {"anchored window", anchored, 1},
+		{"sliding window, 1 event", sliding, 1}, {"sliding window, 10 events", sliding, 10},
 		{"sliding counter", counter, 1}, {"token bucket", bucket, 1}, {"several rules (3)", several, 1},
 	} {
 		require.NoError(t, c.FlushDB(ctx).Err())

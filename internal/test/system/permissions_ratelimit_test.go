@@ -22,6 +22,7 @@ func limits(c *calls, client redispatterns.Client) {
 		of := func(kind string) string { return fmt.Sprint(name, kind, i) }
 		for _, make := range []func() (*ratelimit.Limiter, error){
 			func() (*ratelimit.Limiter, error) { return ratelimit.NewFixedWindow(client, of("f"), limit, opts) },
+			func() (*ratelimit.Limiter, error) { return ratelimit.NewAnchoredWindow(client, of("a"), limit, opts) },
 			func() (*ratelimit.Limiter, error) { return ratelimit.NewSlidingWindow(client, of("s"), limit, opts) },
 			func() (*ratelimit.Limiter, error) { return ratelimit.NewSlidingCounter(client, of("c"), limit, opts) },
 			func() (*ratelimit.Limiter, error) { return ratelimit.NewTokenBucket(client, of("b"), limit, opts) },
@@ -53,7 +54,7 @@ func limits(c *calls, client redispatterns.Client) {
 		c.did("AllowAll", err)
 	}
 	c.did("Limiter.Reset", l.Reset(c.ctx, "ahead"))
-	knows[ratelimit.Limiter](c, "Middleware", "ResultFrom", "WithLimit", "For")
+	knows[ratelimit.Limiter](c, "Middleware", "ResultFrom", "WithLimit", "For", "ForN")
 }
 
 // fillWindow fills the window of l from another limiter.

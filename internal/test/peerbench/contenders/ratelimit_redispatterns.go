@@ -15,6 +15,7 @@ func init() {
 		family     *[]bench.Contender[bench.LimiterConfig, bench.Limiter]
 	}{
 		{"FixedWindow", "the windows are those of the server's clock", ratelimit.NewFixedWindow, &bench.Windows},
+		{"AnchoredWindow", "a window begins with a key's first event, as in ulule/limiter", ratelimit.NewAnchoredWindow, &bench.Windows},
 		{"SlidingCounter", "two windows, the one before weighted", ratelimit.NewSlidingCounter, &bench.Windows},
 		{"TokenBucket", "GCRA by the server's clock", ratelimit.NewTokenBucket, &bench.Buckets},
 		{"SlidingWindow", "an exact log in a sorted set: it keeps every request of the window", ratelimit.NewSlidingWindow, &bench.Windows},

@@ -1,0 +1,101 @@
+package meter
+
+import (
+	"math"
+	"time"
+
+	"github.com/redispatterns/redispatterns/ratelimit/internal/quota"
+)
+
+// A Bucket is the state of a token bucket, as an immutable and comparable value. Together with Rate, it is
+// the only copy in Go of the arithmetic of bucket.lua, and a seeded test compares the two.
+//
+// A bucket records the limit under which tokens were last taken, and refills at that rate until another
+// limit takes some. So a denial by a lower limit forgives nothing. Methods take the caller's limit, and
+// times in microseconds; at is the time of the events, which lies ahead for a reservation.
+type Bucket struct {
+	limit quota.Limit
+	taken int64   // Tokens were last taken at this time.
+	debt  float64 // This much was missing then, in the units of the limit's Rate.
+}
+
+// FullBucket returns the bucket of a key that has used nothing.
+func FullBucket(limit quota.Limit) Bucket { return Bucket{limit: limit} }
+
+// Status returns how a key stands that wants n tokens.
+func (b Bucket) Status(limit quota.Limit, n int, now int64) Status {
+	s := RateOf(limit).Status(limit, n, int64(b.debtUnder(limit, now)))
+	if limit != b.limit { // The waits follow the recorded rate.
+		s.RetryAfter, s.ResetAfter = b.until(limit, n, now), b.until(limit, s.Limit, now)
+		s.More = b.until(limit, min(s.Remaining+1, s.Limit), now)
+	}
+	return s
+}
+
+// Take returns the bucket without n tokens, under the caller's limit.
+func (b Bucket) Take(limit quota.Limit, n int, now, at int64) Bucket {
+	r := RateOf(limit)
+	return Bucket{limit, now, max(b.debtUnder(limit, now), r.refill(at-now)) + r.debtOf(n)}
+}
+
+// Correct changes the cost of earlier events. It gives nothing back that has been refilled since.
+func (b Bucket) Correct(limit quota.Limit, by int, now, at int64) Bucket {
+	r := RateOf(b.limit)
+	if by > 0 || (b.debtAt(now) > 0 && r.refill(now-at) < r.debtOf(limit.Size())) {
+		b.debt = min(b.debt+r.debtOf(by), quota.MaxEvents)
+	}
+	return b
+}
+
+// Upgrade moves a bucket that denies n tokens to the caller's limit, if that pays off the debt sooner.
+// Otherwise they cannot be reserved, because a bucket cannot have one rate now and another later.
+func (b Bucket) Upgrade(limit quota.Limit, n int, now int64) (_ Bucket, canReserve bool) {
+	switch {
+	case limit == b.limit || b.until(limit, n, now) == 0:
+		return b, true
+	case limit.Events >= b.limit.Events && !b.needsRelief(limit):
+		return b.Take(limit, 0, now, now), true
+	}
+	return b, false
+}
+
+func (b Bucket) debtAt(now int64) float64 { return max(b.debt-RateOf(b.limit).refill(now-b.taken), 0) }
+
+// needsRelief reports whether the debt could block a smaller limit for more than one period.
+func (b Bucket) needsRelief(limit quota.Limit) bool {
+	isOverdrawn, outlastsPeriod := b.debt > float64(RateOf(b.limit).Empty), b.debtAt(b.taken+limit.Per.Microseconds()) > 0
+	return b.limit.Size() > limit.Size() && (isOverdrawn || outlastsPeriod)
+}
+
+// relief returns the bucket that replaces b under a smaller limit, one period after its last use. It
+// counts as having been empty at that use, plus any overdraft.
+func (b Bucket) relief(limit quota.Limit) (_ Bucket, from int64) {
+	old, own := RateOf(b.limit), RateOf(limit)
+	overdraft := max(b.debt-float64(old.Empty), 0) / float64(old.Cost)
+	return Bucket{limit, b.taken, float64(own.Empty) + math.Ceil(overdraft*float64(own.Cost))}, b.taken + limit.Per.Microseconds()
+}
+
+// debtUnder returns the missing tokens as a debt at the rate of a limit.
+func (b Bucket) debtUnder(limit quota.Limit, now int64) float64 {
+	debt := b.debtAt(now)
+	if limit == b.limit {
+		return debt
+	}
+	old, own := float64(RateOf(b.limit).Cost), float64(RateOf(limit).Cost)
+	part := math.Mod(debt, old) // Whole tokens are converted apart from the rest, so that they stay exact.
+	debt = min((debt-part)/old*own+math.Ceil(part*own/old), quota.MaxEvents)
+	if smaller, from := b.relief(limit); b.needsRelief(limit) && now >= from {
+		return min(debt, smaller.debtAt(now))
+	}
+	return debt
+}
+
+// until returns how long n tokens have to wait.
+func (b Bucket) until(limit quota.Limit, n int, now int64) time.Duration {
+	wait := RateOf(b.limit).until(b.debtAt(now), limit.Size()-n)
+	if b.needsRelief(limit) {
+		smaller, from := b.relief(limit)
+		return min(wait, max(Micros(from-now), smaller.until(limit, n, now)))
+	}
+	return wait
+}
