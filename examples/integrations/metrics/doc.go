@@ -1,2 +1,3 @@
-// Package metrics counts the events of sessions, locks and rate limits with Prometheus and OpenTelemetry.
+// Package metrics counts the events of sessions, locks and rate limits with OpenTelemetry. For
+// Prometheus there is the module extra/prommetrics.
 package metrics
