@@ -139,7 +139,7 @@ func (b *Leaderboard) Trim(ctx context.Context, keep int64) (int64, error) {
 	var removed int64
 	at, err := b.locate(ctx)
 	for n := int64(maxBatch); err == nil && n == maxBatch; removed += n {
-		n, err = trimScript.Int(ctx, b.client, at.writeKeys, b.order, b.ties, keep)
+		n, err = b.trim(ctx, at, keep)
 	}
 	return removed, b.wrap("trim", err)
 }

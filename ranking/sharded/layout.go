@@ -5,12 +5,14 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/logging"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/script"
 	"github.com/redispatterns/redispatterns/ranking"
@@ -25,7 +27,7 @@ var markerScript = script.New(markerSource)
 // number of shards with a question mark, such as "4?", and "4" once a score is written.
 //
 // A handle with another number is refused, unless
-//   - its own shards have members: an earlier release has written them, as a board of their own; or
+//   - its own shards have members, which were written without a marker and form a board of their own; or
 //   - the recorded shards have been emptied. The question mark tells a first write in flight from that.
 type layout string
 
@@ -76,9 +78,15 @@ func (b *Leaderboard) readMarker(ctx context.Context) (layout, error) {
 // confirm must follow each write of scores. If it fails, the next write confirms.
 func (b *Leaderboard) confirm(ctx context.Context, recorded layout) {
 	if recorded == "" || recorded == b.layout()+unconfirmed {
-		_, _ = b.swapMarker(ctx, recorded, b.layout())
+		if _, err := b.swapMarker(ctx, recorded, b.layout()); err != nil && ctx.Err() == nil {
+			confirmLog.Log(ctx, slog.LevelWarn, "ranking/sharded: the number of shards is not recorded until the next write",
+				"board", b.name, "err", err)
+		}
 	}
 }
+
+// confirmLog is shared by all boards, because programs often open one for each request.
+var confirmLog = new(logging.Throttle)
 
 // checkLayout returns ErrMismatch if the members of the board are in another number of shards.
 func (b *Leaderboard) checkLayout(ctx context.Context) error {
