@@ -3,10 +3,6 @@ package ranking
 import (
 	"context"
 	"slices"
-
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // Dense ranks come from a companion that has each score once. This file handles large boards that
@@ -55,41 +51,4 @@ func (s *store) countRanks(ctx context.Context, b *board, v *view, entries []Ent
 		e.Rank = rank
 	}
 	return nil
-}
-
-// scoresFrom returns the different scores of one batch of members, best first.
-func (s *store) scoresFrom(ctx context.Context, b *board, v *view, bound string) ([]float64, error) {
-	command, worst := "zrevrangebyscore", "-inf"
-	if s.options.Order == LowestFirst {
-		command, worst = "zrangebyscore", "+inf"
-	}
-	type chunk struct {
-		rows    []redis.Z
-		version string
-	}
-	c, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (chunk, error) {
-		rows := redis.NewZSliceCmd(ctx, command, b.key, bound, worst, "withscores", "limit", 0, maxBatch)
-		version := redis.NewStringCmd(ctx, "get", b.readKeys[versionKey])
-		err := s.pipelined(ctx, rows, version)
-		return chunk{rows.Val(), version.Val()}, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	scores := make([]float64, len(c.rows))
-	for i, row := range c.rows {
-		scores[i] = row.Score
-	}
-	return slices.Compact(scores), v.see(c.version)
-}
-
-// buildScores builds the companion. Redis keeps the progress, so a later call continues if ctx ends.
-func (s *store) buildScores(ctx context.Context, b *board) error {
-	keys := append(slices.Clip(b.writeKeys), s.companion(b, "drafted"))
-	for {
-		isDone, err := draftScript.Int(ctx, s.client, keys, s.order, s.ties, b.expires, s.ttl)
-		if err != nil || isDone == 1 {
-			return err
-		}
-	}
 }

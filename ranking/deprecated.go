@@ -2,38 +2,9 @@ package ranking
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"time"
-)
-
-const (
-	// Deprecated: Use [HighestFirst].
-	Descending = HighestFirst
-
-	// Deprecated: Use [LowestFirst].
-	Ascending = LowestFirst
-
-	// Deprecated: Use [ByName].
-	DefaultTies = ByName
-
-	// Deprecated: Use [ByName].
-	Ordinal = ByName
-)
-
-var (
-	// Deprecated: Use [ErrInvalidScore].
-	ErrScore = ErrInvalidScore
-
-	// Deprecated: Use [ErrNoReply].
-	ErrUnknown = ErrNoReply
-
-	// Deprecated: Use [ErrMismatch].
-	ErrUnsupported = ErrMismatch
-
-	// Deprecated: No call returns it, because reads have no limit of depth.
-	ErrTooDeep = errors.New("ranking: too deep")
 )
 
 // Best is like SetBest, but returns ErrNotFound if MaxSize leaves no room for the score.

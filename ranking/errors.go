@@ -86,3 +86,17 @@ func (s *store) difference(detail string) string {
 }
 
 func badReply(reply []string) error { return fmt.Errorf("the script returned %d values", len(reply)) }
+
+var (
+	// Deprecated: Use [ErrInvalidScore].
+	ErrScore = ErrInvalidScore
+
+	// Deprecated: Use [ErrNoReply].
+	ErrUnknown = ErrNoReply
+
+	// Deprecated: Use [ErrMismatch].
+	ErrUnsupported = ErrMismatch
+
+	// Deprecated: No call returns it, because reads have no limit of depth.
+	ErrTooDeep = errors.New("ranking: too deep")
+)

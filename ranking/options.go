@@ -56,6 +56,22 @@ const (
 	EarliestFirst             // 1 2 3 4: different ranks, the first to reach the score is ahead
 )
 
+const (
+	// Deprecated: Use [HighestFirst].
+	Descending Order = HighestFirst
+
+	// Deprecated: Use [LowestFirst].
+	Ascending Order = LowestFirst
+)
+
+const (
+	// Deprecated: Use [ByName].
+	DefaultTies Ties = ByName
+
+	// Deprecated: Use [ByName].
+	Ordinal Ties = ByName
+)
+
 // resolve returns a copy of o, which may be nil, with its defaults. It checks o and the name of the
 // board.
 func (o *Options) resolve(name string) (Options, error) {

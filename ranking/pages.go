@@ -70,8 +70,8 @@ func (s *store) firstPage(ctx context.Context, b *board, v *view, limit int, sel
 	return p, nil
 }
 
-// nextPage returns the rows behind a page. Others may have written meanwhile, but behind its last row
-// comes no member that was read and has kept its score.
+// nextPage returns the rows behind a page. It continues behind the page's last row and not at a position,
+// so that a member that keeps its score is read exactly once, whatever others write meanwhile.
 func (s *store) nextPage(ctx context.Context, b *board, v *view, limit int, previous page) (page, error) {
 	p, err := s.rows(ctx, b, v, limit, "after", previous.last.name, previous.last.score, previous.hasMore)
 	if err == nil && p.isUncounted() {

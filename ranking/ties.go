@@ -7,6 +7,10 @@ import (
 
 // ranker returns a function that makes entries of consecutive rows, best first. The position of the
 // first row counts from 0, its rank from 1.
+//
+// With ByName and EarliestFirst, a rank is the position in the sorted set. With Competition it is the
+// number of better members plus one, and with Dense that of better scores plus one. So Redis counts only
+// for the first row of a page, and the ranks of the others follow from it.
 func (s *store) ranker(position, rank int) func(member string, score float64) Entry {
 	ties, first, last := s.options.Ties, true, 0.0
 	return func(member string, score float64) Entry {

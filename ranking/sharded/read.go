@@ -178,7 +178,8 @@ type tally struct {
 	total  int
 }
 
-// count tallies scores. If they belong to one member, that member is not counted as better than itself.
+// count tallies scores: a rank is the number of better scores in all shards, plus one.
+// If the scores belong to one member, that member is not counted as better than itself.
 // After a write, count confirms the marker and renews all TTLs.
 func (b *Leaderboard) count(ctx context.Context, isWrite bool, member string, scores []float64) (tally, error) {
 	replies, recorded, err := pipeline(ctx, b, func(ctx context.Context) (cmds []redis.Cmder) {

@@ -5,11 +5,14 @@ import (
 	"time"
 )
 
-// In zones such as Australia/Adelaide, one local hour contains the turn of the year in UTC. Depending
-// on the zone data, earlier releases gave the rest of that hour a board of its own. The hour is one
-// window now, unless such a board exists: then it stays split, so that both parts can be read.
+// This file reads two stored forms that nothing creates any more: an hour that is split over two boards,
+// and the operations of data format 1.
 
 // afterNewYear returns the board for the rest of b's hour if the year turns within it, or nil.
+//
+// In zones such as Australia/Adelaide, one local hour contains the turn of the year in UTC. That hour is
+// one window, unless Redis has a board with the label of the turn, such as "2027-01-01T00:00". Then the
+// hour stays split, so that both parts can be read.
 func (w *Windows) afterNewYear(b *board) *board {
 	if b.period != Hourly {
 		return nil
@@ -36,4 +39,14 @@ func (w *Windows) storedBoardAt(ctx context.Context, window Window, at time.Time
 		return b, err
 	}
 	return rest, nil
+}
+
+// format1Operations returns the two hashes in which data format 1 recorded the operations of
+// IncrementOnce, under the names that the upgrade command gives them.
+//
+// They cannot be converted, because they lack the member, so once.lua reads them until they expire. As
+// in format 1, such an operation holds for every member and every window of the name.
+func (s *store) format1Operations() (even, odd string) {
+	key := s.keyOf("firstonce")
+	return key + ":0", key + ":1"
 }

@@ -1,0 +1,213 @@
+package ranking
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+)
+
+// Reads are scripts, so that a rank and its score come from one moment. Plain commands are cheaper, and
+// serve the reads that need no companion: Count, rows whose ranks follow from their positions, and Get
+// with ByName.
+
+// find returns, for each board, its Total and the entries of the given members. Members that are
+// not there have Rank 0, and ranks can be uncounted. Each board has a view.
+func (s *store) find(ctx context.Context, boards []*board, views []view, members []string) ([]int, []Entry, error) {
+	keys := slices.Clip(boards[0].readKeys)
+	for _, b := range boards[1:] {
+		keys = append(keys, b.readKeys...)
+	}
+	args := make([]any, 0, 2+len(members))
+	args = append(args, s.order, s.ties)
+	for _, member := range members {
+		args = append(args, member)
+	}
+	reply, err := s.run(ctx, getScript, len(boards), keys, args...)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(reply) != len(boards)*(2+2*len(members)) {
+		return nil, nil, badReply(reply)
+	}
+	totals, entries := make([]int, len(boards)), make([]Entry, 0, len(boards)*len(members))
+	for i := range boards {
+		totals[i], err = strconv.Atoi(reply[1])
+		if err := cmp.Or(err, views[i].see(reply[0])); err != nil {
+			return nil, nil, err
+		}
+		reply = reply[2:]
+		for _, member := range members {
+			e, err := parseEntry(member, reply[0], reply[1])
+			if err != nil {
+				return nil, nil, err
+			}
+			entries, reply = append(entries, e), reply[2:]
+		}
+	}
+	return totals, entries, nil
+}
+
+// standings returns the standing of a member on each board, with Rank 0 where it is missing.
+func (s *store) standings(ctx context.Context, boards []*board, member string) ([]Standing, error) {
+	return restarting(func() ([]Standing, error) {
+		views, standings := make([]view, len(boards)), make([]Standing, len(boards))
+		totals, entries, err := s.find(ctx, boards, views, []string{member})
+		if err != nil {
+			return nil, err
+		}
+		for i, b := range boards {
+			if err := s.countRanks(ctx, b, &views[i], entries[i:i+1]); err != nil {
+				return nil, err
+			}
+			standings[i] = Standing{entries[i], max(entries[i].Rank, totals[i])}
+		}
+		return standings, nil
+	})
+}
+
+// errNeedsScript means that plain commands cannot read a board, because it may have numbered members.
+var errNeedsScript = errors.New("the board may have numbered members")
+
+// plainStanding is like standings for one board with ByName. Plain commands take less time than a
+// script. A write by another client can fall between them, but they change nothing.
+func (s *store) plainStanding(ctx context.Context, b *board, member string) (Standing, error) {
+	type result struct {
+		Standing
+		hasNumbers bool
+	}
+	r, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (result, error) {
+		command := [...]any{HighestFirst: "zrevrank", LowestFirst: "zrank"}[s.options.Order]
+		key, name := b.readKeys[0], any(member)
+		args := &struct {
+			total, numbers [2]any
+			score, rank    [3]any
+		}{ // in one allocation
+			total: [...]any{"zcard", key}, numbers: [...]any{"exists", b.readKeys[numbersKey]},
+			score: [...]any{"zscore", key, name}, rank: [...]any{command, key, name},
+		}
+		total, numbers := redis.NewIntCmd(ctx, args.total[:]...), redis.NewIntCmd(ctx, args.numbers[:]...)
+		score, rank := redis.NewFloatCmd(ctx, args.score[:]...), redis.NewIntCmd(ctx, args.rank[:]...)
+		if err := s.pipelined(ctx, total, score, rank, numbers); err != nil {
+			return result{}, err
+		}
+		r := result{hasNumbers: numbers.Val() > 0}
+		err := cmp.Or(score.Err(), rank.Err())
+		if errors.Is(err, redis.Nil) {
+			return r, nil
+		}
+		n := int(rank.Val()) + 1
+		r.Standing = Standing{Entry{n, member, score.Val() + 0}, max(n, int(total.Val()))}
+		return r, err
+	})
+	if err == nil && r.hasNumbers {
+		err = errNeedsScript
+	}
+	return r.Standing, err
+}
+
+// plainRows returns the rows from first to last, which count from 0. If members can share a rank,
+// first must be 0.
+func (s *store) plainRows(ctx context.Context, b *board, first, last int) ([]Entry, error) {
+	rows, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) ([]redis.Z, error) {
+		command := [...]any{HighestFirst: "zrevrange", LowestFirst: "zrange"}[s.options.Order]
+		cmd := redis.NewZSliceCmd(ctx, command, b.readKeys[0], first, last, "withscores")
+		err := s.client.Process(ctx, cmd)
+		return cmd.Val(), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	entries, rank := make([]Entry, len(rows)), s.ranker(first, first+1)
+	for i, row := range rows {
+		name, _ := row.Member.(string)
+		member, ok := s.memberOf(name)
+		if !ok {
+			return nil, errNeedsScript
+		}
+		entries[i] = rank(member, row.Score)
+	}
+	return entries, nil
+}
+
+// count runs ZCARD or ZCOUNT.
+func (s *store) count(ctx context.Context, command string, b *board, bounds ...any) (int64, error) {
+	return rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (int64, error) {
+		cmd := redis.NewIntCmd(ctx, append([]any{command, b.key}, bounds...)...)
+		err := s.client.Process(ctx, cmd)
+		return cmd.Val(), err
+	})
+}
+
+// rows returns at most limit rows that rows.lua selects. Their ranks can be uncounted.
+func (s *store) rows(ctx context.Context, b *board, v *view, limit int, selection ...any) (page, error) {
+	args := append(make([]any, 0, 7), s.order, s.ties, limit)
+	reply, err := s.run(ctx, rowsScript, 1, b.readKeys, append(args, selection...)...)
+	if err != nil {
+		return page{}, err
+	}
+	if len(reply) == 0 {
+		return page{}, badReply(reply)
+	}
+	if err := v.see(reply[0]); err != nil || len(reply) == 1 {
+		return page{entries: []Entry{}}, err
+	}
+	if len(reply) < 3 {
+		return page{}, badReply(reply)
+	}
+	entries, position, err := s.parseRows(reply[3:])
+	return page{entries, position, cursor{reply[1], reply[len(reply)-1]}, reply[2] == "1"}, err
+}
+
+// parseRows returns the entries in a reply of rows.lua, and the position of the first.
+func (s *store) parseRows(reply []string) ([]Entry, int, error) {
+	if len(reply) < 4 || len(reply)%2 != 0 {
+		return nil, 0, badReply(reply)
+	}
+	position, err1 := strconv.Atoi(reply[0])
+	first, err2 := strconv.Atoi(reply[1])
+	if err := cmp.Or(err1, err2); err != nil {
+		return nil, 0, err
+	}
+	rank := s.ranker(position, first)
+	entries := make([]Entry, len(reply)/2-1)
+	for i := range entries {
+		score, err := strconv.ParseFloat(reply[2*i+3], 64)
+		if err != nil {
+			return nil, 0, err
+		}
+		entries[i] = rank(reply[2*i+2], score)
+	}
+	return entries, position, nil
+}
+
+// scoresFrom returns the different scores of one batch of members, best first.
+func (s *store) scoresFrom(ctx context.Context, b *board, v *view, bound string) ([]float64, error) {
+	command, worst := "zrevrangebyscore", "-inf"
+	if s.options.Order == LowestFirst {
+		command, worst = "zrangebyscore", "+inf"
+	}
+	type chunk struct {
+		rows    []redis.Z
+		version string
+	}
+	c, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (chunk, error) {
+		rows := redis.NewZSliceCmd(ctx, command, b.key, bound, worst, "withscores", "limit", 0, maxBatch)
+		version := redis.NewStringCmd(ctx, "get", b.readKeys[versionKey])
+		err := s.pipelined(ctx, rows, version)
+		return chunk{rows.Val(), version.Val()}, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	scores := make([]float64, len(c.rows))
+	for i, row := range c.rows {
+		scores[i] = row.Score
+	}
+	return slices.Compact(scores), v.see(c.version)
+}
