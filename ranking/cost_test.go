@@ -170,3 +170,31 @@ func TestMemory(t *testing.T) {
 		require.NoError(t, c.Do(background, "flushall", "sync").Err())
 	}
 }
+
+// However large a board is, no round trip carries or walks more than one batch of members.
+func TestWorkOfOneCommand(t *testing.T) {
+	t.Parallel()
+	const members = 12_000
+	s, _ := redistest.Own(t)
+	admin, c := s.Client(t), s.Client(t, redistest.ObeyContext)
+	var trips int
+	var commands, sent, received float64
+	grown := func(last *float64, field string) float64 {
+		before := *last
+		*last = infoOf(t, admin, field)
+		return *last - before
+	}
+	c.AddHook(afterTrip(func(redis.Cmder) {
+		trips++
+		require.Less(t, grown(&commands, "total_commands_processed"), 8000., "commands in one script")
+		require.Less(t, grown(&sent, "total_net_input_bytes"), 100e3)
+		require.Less(t, grown(&received, "total_net_output_bytes"), 100e3)
+	}))
+	for _, job := range jobs(t, c, members) {
+		trips = 0
+		require.NoError(t, job.do(), job.name)
+		if job.isChunked {
+			require.GreaterOrEqual(t, trips, members/1100, job.name)
+		}
+	}
+}

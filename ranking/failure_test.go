@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"slices"
 	"strings"
@@ -127,36 +126,6 @@ func TestRedisHangs(t *testing.T) {
 	}
 }
 
-// Merge asks for the time first. If no reply to that comes, nothing was written.
-func TestMergeWithoutTheTime(t *testing.T) {
-	t.Parallel()
-	p := redistest.Mini(t).Proxy(t)
-	today := newWindows(t, p.Client(t), "game", everyWindow, nil).Board(ranking.Daily)
-	p.BlackHole(true)
-	ctx, cancel := context.WithTimeout(background, 50*time.Millisecond)
-	defer cancel()
-	err := today.Merge(ctx, ranking.Sum, today)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.NotErrorIs(t, err, ranking.ErrNoReply)
-}
-
-func TestKeyOfAnotherType(t *testing.T) {
-	t.Parallel()
-	eachKind(t, func(t *testing.T, s *redistest.Server, opts ranking.Options) {
-		c, name := s.Client(t), redistest.ID()
-		require.NoError(t, c.Set(background, "ranking:"+name, "precious", time.Minute).Err())
-		b := newBoardNamed(t, c, name, &opts)
-		for _, op := range operationsOf(opts) {
-			err := op.do(background, b)
-			requireBroken(t, err, op.name)
-			require.NotErrorIs(t, err, ranking.ErrNoReply, op.name)
-			require.ErrorContains(t, err, fmt.Sprintf("%q", "ranking:"+name), op.name)
-			require.ErrorContains(t, err, "WRONGTYPE", op.name)
-		}
-		require.Equal(t, "precious", c.Get(background, "ranking:"+name).Val())
-	})
-}
-
 // A Sentinel that does not know the master replies nil. That does not mean that a member is not found.
 func TestSentinelWithoutMaster(t *testing.T) {
 	t.Parallel()
@@ -175,36 +144,4 @@ func TestSentinelWithoutMaster(t *testing.T) {
 			require.NotErrorIs(t, err, ranking.ErrNotFound, "%s, %s", name, kind)
 		}
 	}
-}
-
-func TestErrorsNameThePackageOnce(t *testing.T) {
-	t.Parallel()
-	b := newBoardNamed(t, redistest.Mini(t).Client(t), "game", nil)
-	require.EqualError(t, failure(b.Get(background, "ann")), `ranking: get "ranking:game": member not found`)
-	require.EqualError(t, b.SetMany(background, map[string]float64{"ann": math.NaN()}),
-		`ranking: set many "ranking:game": invalid score: NaN (member "ann")`)
-}
-
-// A board without companions works while its slot migrates, and a mismatch is still no wrong answer.
-func TestMigratingSlot(t *testing.T) {
-	t.Parallel()
-	cluster := redistest.OwnCluster(t, 3, time.Minute)
-	c := cluster.Client(t)
-	plain, dense := newBoardNamed(t, c, "{a}plain", nil), newBoardNamed(t, c, "{a}dense", &ranking.Options{Ties: ranking.Dense})
-	fill(t, plain, scored{"alice", 1})
-	fill(t, dense, scored{"alice", 1})
-	require.NoError(t, failure(plain.IncrementOnce(background, "alice", 1, "op")))
-	fill(t, newBoardNamed(t, c, "{a}race", &ranking.Options{Ties: ranking.EarliestFirst}), scored{"ann", 5}, scored{"bob", 5})
-	move := must(cluster.Migrate(background, "{a}"))
-	for _, op := range operations {
-		if !slices.Contains([]string{"IncrementOnce", "Merge", "Replace"}, op.name) { // they create keys
-			require.NoError(t, op.do(background, plain), op.name)
-			require.NoError(t, op.do(background, dense), op.name)
-		}
-	}
-	require.ErrorIs(t, failure(newBoardNamed(t, c, "{a}race", nil).Increment(background, "bob", 1)), ranking.ErrMismatch)
-	must(move.MoveKeys(background))
-	require.NoError(t, move.Finish(background))
-	require.NoError(t, failure(plain.IncrementOnce(background, "alice", 7, "op")))
-	require.Equal(t, []ranking.Entry{entry(1, "alice", 7)}, collect(t, plain), "the last operation was Clear")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -261,3 +262,30 @@ func restricted(t testing.TB, s *redistest.Server, rules ...any) *redis.Client {
 
 // oldACL denies the commands that the ACL of the previous release lacks.
 var oldACL = []any{"~ranking:*", "-persist", "-pttl", "-hrandfield", "-zscan", "-zmscore"}
+
+// numbered returns scores of the members m00000, m00001 and so on.
+func numbered(n int, score func(i int) float64) map[string]float64 {
+	many := map[string]float64{}
+	for i := range n {
+		many[fmt.Sprintf("m%05d", i)] = score(i)
+	}
+	return many
+}
+
+// rules returns each combination of a rule for ties and an order.
+func rules() (all []ranking.Options) {
+	for ties := ranking.ByName; ties <= ranking.EarliestFirst; ties++ {
+		all = append(all, ranking.Options{Ties: ties}, ranking.Options{Ties: ties, Order: ranking.LowestFirst})
+	}
+	return all
+}
+
+// requireOthersExpire requires that a crash would leave only the board itself for ever.
+func requireOthersExpire(t *testing.T, c *redis.Client, name string) {
+	t.Helper()
+	keys := slices.DeleteFunc(keysOf(t, c, name), func(key string) bool { return key == "ranking:"+name })
+	require.NotEmpty(t, keys)
+	for _, key := range keys {
+		require.Positive(t, c.PTTL(background, key).Val(), key)
+	}
+}

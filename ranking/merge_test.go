@@ -1,15 +1,20 @@
 package ranking_test
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/ranking"
 )
@@ -136,4 +141,104 @@ func TestMergeOfExpiredWindows(t *testing.T) {
 		}
 		require.Equal(t, []ranking.Entry{entry(1, "ann", 1)}, collect(t, sum))
 	}
+}
+
+func TestMerge(t *testing.T) {
+	t.Parallel()
+	eachKind(t, func(t *testing.T, s *redistest.Server, opts ranking.Options) {
+		c, name := s.Client(t), redistest.ID()
+		saturday, sunday := newBoard(t, c, nil), newBoard(t, c, &ranking.Options{Ties: ranking.Dense})
+		to := newBoardNamed(t, c, name, &opts)
+		if opts.Ties == ranking.EarliestFirst {
+			require.ErrorContains(t, to.Merge(background, ranking.Max, sunday), "boards with EarliestFirst cannot be merged")
+			require.ErrorContains(t, sunday.Merge(background, ranking.Max, to), "boards with EarliestFirst cannot be merged")
+			return
+		}
+		opts.MaxSize = 3
+		m := newModel(&opts)
+		to = newBoardNamed(t, c, name, &opts)
+		fill(t, saturday, scored{"x", 1}, scored{"y", 5}, scored{"q", -10})
+		fill(t, sunday, scored{"x", 4}, scored{"z", 5})
+		for how, x := range map[ranking.Aggregate]float64{ranking.Sum: 5, ranking.Min: 1, ranking.Max: 4} {
+			fill(t, to, scored{"gone", 100})
+			require.NoError(t, to.Merge(background, how, saturday, sunday), "any names on a single server")
+			m.scores = map[string]float64{"x": x, "y": 5, "z": 5, "q": -10}
+			m.cut()
+			require.Equal(t, m.entries(), collect(t, to))
+		}
+		require.NoError(t, to.Merge(background, ranking.Sum, to, saturday), "b may be one of them")
+		got, err := to.Get(background, "y")
+		require.NoError(t, err)
+		require.EqualValues(t, 10, got.Score)
+
+		fill(t, saturday, scored{"x", math.MaxFloat64})
+		before := collect(t, to)
+		require.ErrorIs(t, to.Merge(background, ranking.Sum, saturday, saturday), ranking.ErrInvalidScore)
+		require.Equal(t, before, collect(t, to))
+		require.NoError(t, to.Merge(background, ranking.Sum, newBoard(t, c, nil)))
+		require.Empty(t, keysOf(t, c, name), "a merge of empty boards")
+	})
+}
+
+// If boards can be on different servers, Merge must not take a board that it cannot see for an
+// empty one.
+func TestMergeOnSeveralServers(t *testing.T) {
+	t.Parallel()
+	for name, c := range redistest.Clients(t) {
+		if !strings.Contains(name, "cluster") && !strings.Contains(name, "ring") || name == "cluster of one" {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			a, b := newBoard(t, c, nil), newBoard(t, c, nil)
+			fill(t, a, scored{"x", 1})
+			fill(t, b, scored{"x", 2})
+			require.Error(t, a.Merge(background, ranking.Sum, a, b))
+			require.Equal(t, []ranking.Entry{entry(1, "x", 1)}, collect(t, a))
+			tag := "{" + redistest.ID() + "}"
+			a, b = newBoardNamed(t, c, tag+"a", nil), newBoardNamed(t, c, tag+"b", nil)
+			fill(t, b, scored{"x", 2})
+			require.NoError(t, a.Merge(background, ranking.Sum, a, b))
+			require.Equal(t, []ranking.Entry{entry(1, "x", 2)}, collect(t, a))
+		})
+	}
+	hidden := struct{ redispatterns.Client }{redistest.Mini(t).Client(t)}
+	a, b := newBoard(t, hidden, nil), newBoard(t, hidden, nil)
+	require.ErrorContains(t, a.Merge(background, ranking.Sum, b), "give their names the same {tag}")
+}
+
+// A Ring has no slots: two keys of one slot can be on different servers.
+func TestMergeOnRingWithEqualSlots(t *testing.T) {
+	t.Parallel()
+	ring := redistest.Ring(t)
+	first := "{1}" + redistest.ID()
+	home, err := ring.GetShardClientForKey("ranking:" + first)
+	require.NoError(t, err)
+	for n := 2; ; n++ {
+		second := "{" + strconv.Itoa(n) + "}" + redistest.ID()
+		if rediskey.Slot(first) != rediskey.Slot(second) {
+			continue
+		}
+		if other, _ := ring.GetShardClientForKey("ranking:" + second); other == home {
+			continue
+		}
+		a, b := newBoardNamed(t, ring, first, nil), newBoardNamed(t, ring, second, nil)
+		fill(t, a, scored{"x", 1})
+		fill(t, b, scored{"x", 2})
+		require.Error(t, a.Merge(background, ranking.Sum, a, b))
+		require.Equal(t, []ranking.Entry{entry(1, "x", 1)}, collect(t, a))
+		return
+	}
+}
+
+// Merge asks for the time first. If no reply to that comes, nothing was written.
+func TestMergeWithoutTheTime(t *testing.T) {
+	t.Parallel()
+	p := redistest.Mini(t).Proxy(t)
+	today := newWindows(t, p.Client(t), "game", everyWindow, nil).Board(ranking.Daily)
+	p.BlackHole(true)
+	ctx, cancel := context.WithTimeout(background, 50*time.Millisecond)
+	defer cancel()
+	err := today.Merge(ctx, ranking.Sum, today)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.NotErrorIs(t, err, ranking.ErrNoReply)
 }

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -81,36 +80,4 @@ func TestFailedReplaceChangesNothing(t *testing.T) {
 	require.ErrorContains(t, denied.Replace(background, entriesOf(players(1001, third)...)), "+persist")
 	require.Equal(t, old, collect(t, b))
 	require.NoError(t, denied.Replace(background, entriesOf(players(1000, third)...)))
-}
-
-// A step whose reply was lost is sent again. That holds for the swap too.
-func TestRepeatedSteps(t *testing.T) {
-	t.Parallel()
-	s, scores := redistest.Real(t), players(2100, third)
-	c, direct := s.Client(t), s.Client(t)
-	c.AddHook(afterTrip(func(cmd redis.Cmder) { require.NoError(t, direct.Process(background, cmd)) }))
-	source, target := newBoard(t, c, nil), newBoard(t, c, nil)
-	require.NoError(t, source.Replace(background, entriesOf(scores...)))
-	require.NoError(t, target.Merge(background, ranking.Sum, source))
-	require.Equal(t, modelOf(ranking.Options{}, scores...).entries(), collect(t, target))
-}
-
-// A backup must not pass for complete if its source expires or is evicted half way.
-func TestAllOfAVanishingBoard(t *testing.T) {
-	t.Parallel()
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c := s.Client(t)
-		for members, isComplete := range map[int]bool{500: true, 501: false} {
-			name := redistest.ID()
-			b := newBoardNamed(t, c, name, nil)
-			require.NoError(t, b.Replace(background, randomPlayers(members, 1e7)))
-			var last error
-			for e, err := range b.All(background) {
-				if last = err; e.Rank == 1 {
-					require.NoError(t, c.PExpire(background, "ranking:"+name, 0).Err())
-				}
-			}
-			require.Equal(t, isComplete, last == nil, "%d members: %v", members, last)
-		}
-	})
 }

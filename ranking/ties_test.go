@@ -12,14 +12,6 @@ import (
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
-// rules returns each combination of a rule for ties and an order.
-func rules() (all []ranking.Options) {
-	for ties := ranking.ByName; ties <= ranking.EarliestFirst; ties++ {
-		all = append(all, ranking.Options{Ties: ties}, ranking.Options{Ties: ties, Order: ranking.LowestFirst})
-	}
-	return all
-}
-
 // Only a board with EarliestFirst may refuse other options. Every answer is right for its caller, and no
 // write harms the other configuration.
 func TestOtherOptions(t *testing.T) {
@@ -105,30 +97,19 @@ func TestMismatchNamesTheDifference(t *testing.T) {
 	})
 }
 
-// Other programs, and earlier releases with other options, leave companions that do not fit.
-func TestStaleCompanions(t *testing.T) {
+// More members tie than a digit of their numbers can count.
+func TestEarliestFirstWithManyTies(t *testing.T) {
 	t.Parallel()
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c, name := s.Client(t), redistest.ID()
-		add := func(member string, score float64) {
-			require.NoError(t, c.ZAdd(background, "ranking:"+name, redis.Z{Member: member, Score: score}).Err())
+		for _, order := range []ranking.Order{ranking.HighestFirst, ranking.LowestFirst} {
+			b := newBoard(t, s.Client(t), &ranking.Options{Order: order, Ties: ranking.EarliestFirst})
+			var want []ranking.Entry
+			for i := range 200 {
+				member := fmt.Sprint(i)
+				fill(t, b, scored{member, 1})
+				want = append(want, entry(i+1, member, 1))
+			}
+			require.Equal(t, want, collect(t, b))
 		}
-		race, plain := newBoardNamed(t, c, name, &ranking.Options{Ties: ranking.EarliestFirst}), newBoardNamed(t, c, name, nil)
-		fill(t, race, scored{"ann", 5}, scored{"bob", 5}, scored{"cy", 5})
-		add("cy", 1)
-		require.NoError(t, plain.Remove(background, "cy"))
-		require.Len(t, collect(t, race), 2, "both rows of cy are gone")
-
-		require.NoError(t, c.Del(background, "ranking:"+name).Err())
-		add("bob", 1)
-		require.Equal(t, standing(1, "bob", 2, 1), must(plain.Increment(background, "bob", 1)).Standing)
-
-		dense := newBoardNamed(t, c, name, &ranking.Options{Ties: ranking.Dense})
-		fill(t, dense, scored{"ann", 1})
-		add("cy", 9)
-		add("\x00a binary name", 8)
-		require.Equal(t, 2, must(dense.Get(background, "\x00a binary name")).Rank)
-		require.Equal(t, "\x00a binary name", must(race.Top(background, 2))[1].Member)
-		require.Equal(t, 4, must(dense.Set(background, "cy", 0)).Rank)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -41,23 +40,6 @@ func TestWindowsAtTheEndOfALeapYear(t *testing.T) {
 		require.NoError(t, w.Remove(background, "ann"))
 		require.Empty(t, s.Mini.Keys())
 	}
-}
-
-func TestHourAtTheTurnOfTheYear(t *testing.T) {
-	t.Parallel()
-	s, turn := redistest.Mini(t), time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	s.Mini.SetTime(turn)
-	c, adelaide := s.Client(t), ruleZone("ACST-9:30ACDT,M10.1.0,M4.1.0/3")
-	w := newWindows(t, c, "game", []ranking.Window{{Period: ranking.Hourly, Location: adelaide}}, nil)
-	require.NoError(t, failure(w.Increment(background, turn.Add(-time.Minute), "ann", 1)))
-	require.EqualValues(t, 2, must(w.Increment(background, turn, "ann", 1))[ranking.Hourly].Score, "it is one window")
-
-	// The previous release splits it.
-	require.NoError(t, c.ZAdd(background, "ranking:~hourly:{ranking:game}:2027-01-01T00:00", redis.Z{Member: "bob", Score: 7}).Err())
-	require.Equal(t, []ranking.Entry{entry(1, "ann", 2)}, collect(t, w.BoardBefore(ranking.Hourly, turn)))
-	require.Equal(t, []ranking.Entry{entry(1, "bob", 7)}, collect(t, w.BoardBefore(ranking.Hourly, turn.Add(time.Hour))))
-	require.NoError(t, w.Remove(background, "ann", "bob"))
-	require.Empty(t, s.Mini.Keys())
 }
 
 func TestWeekStart(t *testing.T) {

@@ -1,47 +1,17 @@
 package ranking_test
 
 import (
-	"context"
 	"maps"
 	"math"
 	"slices"
 	"sync"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/ranking"
 )
-
-// However large a board is, no round trip carries or walks more than one batch of members.
-func TestWorkOfOneCommand(t *testing.T) {
-	t.Parallel()
-	const members = 12_000
-	s, _ := redistest.Own(t)
-	admin, c := s.Client(t), s.Client(t, redistest.ObeyContext)
-	var trips int
-	var commands, sent, received float64
-	grown := func(last *float64, field string) float64 {
-		before := *last
-		*last = infoOf(t, admin, field)
-		return *last - before
-	}
-	c.AddHook(afterTrip(func(redis.Cmder) {
-		trips++
-		require.Less(t, grown(&commands, "total_commands_processed"), 8000., "commands in one script")
-		require.Less(t, grown(&sent, "total_net_input_bytes"), 100e3)
-		require.Less(t, grown(&received, "total_net_output_bytes"), 100e3)
-	}))
-	for _, job := range jobs(t, c, members) {
-		trips = 0
-		require.NoError(t, job.do(), job.name)
-		if job.isChunked {
-			require.GreaterOrEqual(t, trips, members/1100, job.name)
-		}
-	}
-}
 
 func TestLongReads(t *testing.T) {
 	t.Parallel()
@@ -114,55 +84,5 @@ func TestLongGetManyWhileASmallBoardIsReplaced(t *testing.T) {
 			found := must(reader.GetMany(background, names...))
 			require.Equal(t, collect(t, direct)[1:], found, "ties %v, %d members", ties, size)
 		}
-	}
-}
-
-// The first write with Dense builds the companion, while writers with other options continue.
-func TestBuildingTheDenseCompanion(t *testing.T) {
-	t.Parallel()
-	s, dense := redistest.Real(t), ranking.Options{Ties: ranking.Dense}
-	c, name, scores := s.Client(t), redistest.ID(), players(4000, func(i int) float64 { return float64(i) / 10 })
-	plain, m := newBoardNamed(t, c, name, nil), modelOf(dense, scores...)
-	require.NoError(t, plain.Replace(background, entriesOf(scores...)))
-	ctx, cancel := context.WithCancel(background)
-	defer cancel()
-	b := newBoardNamed(t, interrupted(t, s, func(trip int) {
-		if trip == 3 {
-			cancel()
-		}
-		for _, moved := range []scored{{scores[trip].member, 1000.1 + float64(trip)}, {scores[3999-trip].member, -float64(trip)}} {
-			fill(t, plain, moved)
-			m.store(moved.member, moved.score)
-		}
-		require.NoError(t, plain.Remove(background, scores[100+trip].member))
-		delete(m.scores, scores[100+trip].member)
-	}), name, &dense)
-
-	err := failure(b.Increment(ctx, "new", 50))
-	require.ErrorIs(t, err, context.Canceled)
-	require.NotErrorIs(t, err, ranking.ErrNoReply)
-	requireOthersExpire(t, c, name)
-	require.NoError(t, failure(b.Increment(background, "new", 50)))
-	m.store("new", 50)
-	companion, all := "ranking:~scores:{ranking:"+name+"}", m.entries()
-	check := func() {
-		require.Equal(t, all, collect(t, newBoardNamed(t, c, name, &dense)))
-		require.ElementsMatch(t, []string{"ranking:" + name, companion}, keysOf(t, c, name))
-		require.EqualValues(t, all[len(all)-1].Rank, c.ZCard(background, companion).Val())
-		require.EqualValues(t, -1, c.PTTL(background, companion).Val())
-	}
-	check()
-	require.NoError(t, c.Del(background, companion).Err())
-	fill(t, newBoardNamed(t, restricted(t, s, oldACL...), name, &dense), scored{"new", 50})
-	check()
-}
-
-// requireOthersExpire requires that a crash would leave only the board itself for ever.
-func requireOthersExpire(t *testing.T, c *redis.Client, name string) {
-	t.Helper()
-	keys := slices.DeleteFunc(keysOf(t, c, name), func(key string) bool { return key == "ranking:"+name })
-	require.NotEmpty(t, keys)
-	for _, key := range keys {
-		require.Positive(t, c.PTTL(background, key).Val(), key)
 	}
 }

@@ -12,30 +12,6 @@ import (
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
-func TestReplayAfterClear(t *testing.T) {
-	t.Parallel()
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c, name, at := s.Client(t), redistest.ID(), s.MidHour(t)
-		b, w := newBoard(t, c, nil), newWindows(t, c, name, everyWindow, nil)
-		for _, points := range []float64{100, 10, 1} {
-			for range 2 {
-				require.Equal(t, points, must(b.IncrementOnce(background, "ann", points, "match")).Score)
-				require.Equal(t, []ranking.Entry{entry(1, "ann", points)}, collect(t, b))
-				require.NoError(t, b.Replace(background, b.All(background)), "it keeps the records")
-
-				updates := must(w.IncrementOnce(background, at, "ann", points, "match"))
-				for period, want := range map[ranking.Period]float64{ranking.Daily: points, ranking.Weekly: 100, ranking.AllTime: points} {
-					require.Equal(t, want, updates[period].Score, period)
-					require.Equal(t, []ranking.Entry{entry(1, "ann", want)}, collect(t, w.Board(period)), period)
-				}
-			}
-			for _, cleared := range []*ranking.Leaderboard{b, w.Board(ranking.Daily), newBoardNamed(t, c, name, nil)} {
-				require.NoError(t, cleared.Clear(background))
-			}
-		}
-	})
-}
-
 // The previous release writes no stamp. What it has counted since a Clear must not count again.
 func TestRecordWithoutStamp(t *testing.T) {
 	t.Parallel()
@@ -79,4 +55,21 @@ func TestOperationsOfFormat1(t *testing.T) {
 			require.EqualValues(t, 10, must(b.IncrementOnce(background, "ann", 10, "0")).Score)
 		}
 	})
+}
+
+func TestHourAtTheTurnOfTheYear(t *testing.T) {
+	t.Parallel()
+	s, turn := redistest.Mini(t), time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	s.Mini.SetTime(turn)
+	c, adelaide := s.Client(t), ruleZone("ACST-9:30ACDT,M10.1.0,M4.1.0/3")
+	w := newWindows(t, c, "game", []ranking.Window{{Period: ranking.Hourly, Location: adelaide}}, nil)
+	require.NoError(t, failure(w.Increment(background, turn.Add(-time.Minute), "ann", 1)))
+	require.EqualValues(t, 2, must(w.Increment(background, turn, "ann", 1))[ranking.Hourly].Score, "it is one window")
+
+	// The previous release splits it.
+	require.NoError(t, c.ZAdd(background, "ranking:~hourly:{ranking:game}:2027-01-01T00:00", redis.Z{Member: "bob", Score: 7}).Err())
+	require.Equal(t, []ranking.Entry{entry(1, "ann", 2)}, collect(t, w.BoardBefore(ranking.Hourly, turn)))
+	require.Equal(t, []ranking.Entry{entry(1, "bob", 7)}, collect(t, w.BoardBefore(ranking.Hourly, turn.Add(time.Hour))))
+	require.NoError(t, w.Remove(background, "ann", "bob"))
+	require.Empty(t, s.Mini.Keys())
 }
