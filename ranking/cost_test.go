@@ -174,7 +174,7 @@ func TestMemory(t *testing.T) {
 // However large a board is, no round trip carries or walks more than one batch of members.
 func TestWorkOfOneCommand(t *testing.T) {
 	t.Parallel()
-	const members = 12_000
+	const members = atomicMerge + 1000
 	s, _ := redistest.Own(t)
 	admin, c := s.Client(t), s.Client(t, redistest.ObeyContext)
 	var trips int

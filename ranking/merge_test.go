@@ -3,8 +3,10 @@ package ranking_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,6 +21,30 @@ import (
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
+// atomicMerge and atomicDenseMerge are the most members in all sources that Merge handles in one script.
+const atomicMerge, atomicDenseMerge = 20_000, 8000
+
+func TestMergeIsOneScriptUpToItsLimit(t *testing.T) {
+	t.Parallel()
+	c := redistest.Real(t).Client(t)
+	thousand, one, sent := newBoard(t, c, nil), newBoard(t, c, nil), redistest.Count(c)
+	require.NoError(t, thousand.SetMany(background, numbered(1000, third)))
+	fill(t, one, scored{"ann", 1})
+	for ties, limit := range map[ranking.Ties]int{ranking.ByName: atomicMerge, ranking.Dense: atomicDenseMerge} {
+		target, sources := newBoard(t, c, &ranking.Options{Ties: ties}), times(limit/1000, thousand)
+		sent.Reset()
+		require.NoError(t, target.Merge(background, ranking.Sum, sources...))
+		require.LessOrEqual(t, sent.Trips(), 2, "one script, which may have to be loaded")
+		require.NoError(t, target.Merge(background, ranking.Sum, append(sources, one)...))
+		require.Greater(t, sent.Trips(), len(sources))
+	}
+}
+
+// times returns n times the same source. A few members then make a merge large.
+func times(n int, b *ranking.Leaderboard) []*ranking.Leaderboard {
+	return slices.Repeat([]*ranking.Leaderboard{b}, n)
+}
+
 // A merge in chunks has the result of ZUNIONSTORE.
 func TestLargeMerge(t *testing.T) {
 	t.Parallel()
@@ -31,8 +57,11 @@ func TestLargeMerge(t *testing.T) {
 			b := newBoardNamed(t, c, name, nil)
 			require.NoError(t, b.SetMany(background, scores))
 			require.NoError(t, b.Remove(background, fmt.Sprintf("m%05d", k)))
-			keys, sources = append(keys, "ranking:"+name), append(sources, b)
+			for range 10 { // so that the sources have more than atomicMerge members in all
+				keys, sources = append(keys, "ranking:"+name), append(sources, b)
+			}
 		}
+		sent := redistest.Count(c)
 		for how, aggregate := range map[ranking.Aggregate]string{ranking.Sum: "SUM", ranking.Min: "MIN", ranking.Max: "MAX"} {
 			name, opts := redistest.ID(), ranking.Options{MaxSize: 200 * int(how)}
 			if s.IsReal() {
@@ -43,14 +72,16 @@ func TestLargeMerge(t *testing.T) {
 				m.store(z.Member.(string), z.Score)
 			}
 			m.cut()
+			sent.Reset()
 			require.NoError(t, b.Merge(background, how, sources...))
+			require.Greater(t, sent.Trips(), 30, "at least one chunk of each source")
 			require.Equal(t, m.entries(), collect(t, b), aggregate)
 			for _, key := range keysOf(t, c, name) {
 				require.EqualValues(t, -1, c.PTTL(background, key).Val(), key)
 			}
 		}
-		fill(t, sources[3], scored{"huge", math.MaxFloat64})
-		require.ErrorIs(t, sources[0].Merge(background, ranking.Sum, sources[3], sources[3]), ranking.ErrInvalidScore)
+		fill(t, sources[30], scored{"huge", math.MaxFloat64})
+		require.ErrorIs(t, sources[0].Merge(background, ranking.Sum, sources[10:]...), ranking.ErrInvalidScore)
 		require.Empty(t, collect(t, sources[0]))
 	})
 }
@@ -65,20 +96,131 @@ func TestLargeMergeWhileOthersWrite(t *testing.T) {
 	merged := func(between func(int)) []ranking.Entry {
 		c, target := interrupted(t, s, between), redistest.ID()
 		source := newBoardNamed(t, c, name, nil)
-		require.NoError(t, newBoardNamed(t, c, target, nil).Merge(background, ranking.Sum, source, source))
+		require.NoError(t, newBoardNamed(t, c, target, nil).Merge(background, ranking.Sum, times(7, source)...))
 		return collect(t, newBoardNamed(t, s.Client(t), target, nil))
 	}
 	shuffle(0)
-	all := merged(shuffle)
+	all := merged(func(trip int) {
+		if trip < 6 { // while the source is scanned for the first time
+			shuffle(trip)
+		}
+	})
 	require.Len(t, all, 3000)
-	require.InDelta(t, 5, all[0].Score, 1)
-	require.InDelta(t, 5, all[2999].Score, 1)
+	require.InDelta(t, 7*2.5, all[0].Score, 7*0.5)
+	require.InDelta(t, 7*2.5, all[2999].Score, 7*0.5)
 
-	require.Equal(t, []ranking.Entry{entry(1, "new", 2)}, merged(func(trip int) {
+	require.Equal(t, []ranking.Entry{entry(1, "new", 7)}, merged(func(trip int) {
 		if trip == 2 {
 			require.NoError(t, direct.Replace(background, entriesOf(scored{"new", 1})))
 		}
 	}))
+}
+
+// A member that is removed during a merge in chunks does not come back with the swap, at whatever step.
+func TestRemoveDuringLargeMerge(t *testing.T) {
+	t.Parallel()
+	s, dense := redistest.Real(t), &ranking.Options{Ties: ranking.Dense}
+	c, tag := s.Client(t), redistest.ID()
+	windows := []ranking.Window{{Period: ranking.Daily}, {Period: ranking.AllTime}}
+	source, target := newBoardNamed(t, c, tag+"source", nil), newWindows(t, c, tag+"target", windows, dense)
+	const members = 2100
+	scores := players(members, func(i int) float64 { return float64(i) })
+	require.NoError(t, source.Replace(background, entriesOf(scores...)))
+
+	m, trips := modelOf(*dense, scores...), 0
+	merging := interrupted(t, s, func(trip int) {
+		trips = trip
+		var cheaters []string
+		for i := trip; i < members; i += 50 {
+			cheaters = append(cheaters, scores[i].member)
+			delete(m.scores, scores[i].member)
+		}
+		require.NoError(t, source.Remove(background, cheaters...))
+		require.NoError(t, target.Remove(background, cheaters...))
+	})
+	all := newWindows(t, merging, tag+"target", windows, dense).Board(ranking.AllTime)
+	require.NoError(t, all.Merge(background, ranking.Max, times(4, newBoardNamed(t, merging, tag+"source", nil))...))
+	require.Greater(t, trips, 8)
+	require.Equal(t, m.entries(), collect(t, target.Board(ranking.AllTime)))
+	require.NotContains(t, fmt.Sprint(keysOf(t, c, tag)), "removals")
+}
+
+// Each merge gets its own notes, however many, and the one that ends first leaves the log to the other.
+func TestRemoveDuringTwoLargeMerges(t *testing.T) {
+	t.Parallel()
+	s, name, dense := redistest.Real(t), redistest.ID(), &ranking.Options{Ties: ranking.Dense}
+	c, scores := s.Client(t), players(2100, third)
+	require.NoError(t, newBoardNamed(t, c, name+"source", nil).Replace(background, entriesOf(scores...)))
+	merge := func(afterFirstChunk func()) {
+		merging := interrupted(t, s, func(trip int) {
+			if trip == 2 {
+				afterFirstChunk()
+			}
+		})
+		sources := times(4, newBoardNamed(t, merging, name+"source", nil))
+		require.NoError(t, newBoardNamed(t, merging, name, dense).Merge(background, ranking.Max, sources...))
+		require.Equal(t, modelOf(*dense, scores[1500:]...).entries(), collect(t, newBoardNamed(t, c, name, dense)))
+	}
+	merge(func() {
+		merge(func() {
+			cheaters := slices.Collect(maps.Keys(numbered(1500, third)))
+			require.NoError(t, newBoardNamed(t, c, name, nil).Remove(background, cheaters...))
+			require.Positive(t, c.PTTL(background, "ranking:~removals:{ranking:"+name+"}").Val())
+		})
+	})
+	require.NotContains(t, fmt.Sprint(keysOf(t, c, name)), "removals")
+}
+
+// Another process takes over behind the same address, with all data but with another order of its hash
+// tables. That may happen before any use of a cursor, including the last of each source.
+func TestLargeMergeAcrossTakeovers(t *testing.T) {
+	t.Parallel()
+	active, activeProcess := redistest.Own(t)
+	standby, standbyProcess := redistest.Own(t)
+	admin, other, proxy := active.Client(t), standby.Client(t), active.Proxy(t)
+	takeOver := func() {
+		for _, key := range must(admin.Keys(background, "*").Result()) {
+			ttl := max(0, admin.PTTL(background, key).Val())
+			require.NoError(t, other.Restore(background, key, ttl, must(admin.Dump(background, key).Result())).Err())
+		}
+		require.NoError(t, admin.FlushAll(background).Err())
+		admin, other, activeProcess, standbyProcess = other, admin, standbyProcess, activeProcess
+		proxy.To(activeProcess.Addr)
+	}
+	const each = 2100
+	for _, source := range []string{"east", "west"} {
+		scores := map[string]float64{}
+		for i := range each {
+			scores[fmt.Sprintf("%s %d:\x00", source, i)] = 1 // with the separators of a bookmark
+		}
+		require.NoError(t, newBoardNamed(t, admin, source, nil).SetMany(background, scores))
+	}
+	require.NoError(t, newBoardNamed(t, admin, "north", nil).SetMany(background, numbered(atomicDenseMerge-2*each+1, third)))
+	merge := func(isTakeover func(trip int) bool) (trips int, _ error) {
+		c := proxy.Client(t)
+		c.AddHook(afterTrip(func(cmd redis.Cmder) {
+			if cmd.Err() != nil {
+				return // its connection led to the former server
+			}
+			if trips++; isTakeover(trips) {
+				takeOver()
+			}
+		}))
+		require.NoError(t, admin.Del(background, "ranking:all").Err())
+		err := newBoardNamed(t, c, "all", &ranking.Options{Ties: ranking.Dense}).Merge(background, ranking.Sum,
+			newBoardNamed(t, c, "east", nil), newBoardNamed(t, c, "west", nil), newBoardNamed(t, c, "north", nil))
+		return trips, err
+	}
+	undisturbed := must(merge(func(int) bool { return false }))
+	require.Greater(t, undisturbed, 9)
+	for at := 2; at < undisturbed-1; at++ {
+		must(merge(func(trip int) bool { return trip == at }))
+		require.EqualValues(t, atomicDenseMerge+1, admin.ZCard(background, "ranking:all").Val(), "takeover after trip %d", at)
+	}
+
+	_, err := merge(func(trip int) bool { return trip > 1 })
+	require.ErrorContains(t, err, "lost its place 10 times")
+	require.Zero(t, admin.Exists(background, "ranking:all").Val())
 }
 
 func TestLargeMergeAsOneScript(t *testing.T) {
@@ -93,7 +235,7 @@ func TestLargeMergeAsOneScript(t *testing.T) {
 		require.NoError(t, source.SetMany(background, numbered(2100, third)))
 		want, trips := collect(t, source), 0
 		c.AddHook(afterTrip(func(redis.Cmder) { trips++ }))
-		require.NoError(t, target.Merge(background, ranking.Sum, source))
+		require.NoError(t, target.Merge(background, ranking.Max, times(4, source)...))
 		require.Equal(t, 2, trips, denied)
 		require.Equal(t, want, collect(t, target))
 	}

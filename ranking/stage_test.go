@@ -18,6 +18,6 @@ func TestRepeatedSteps(t *testing.T) {
 	c.AddHook(afterTrip(func(cmd redis.Cmder) { require.NoError(t, direct.Process(background, cmd)) }))
 	source, target := newBoard(t, c, nil), newBoard(t, c, nil)
 	require.NoError(t, source.Replace(background, entriesOf(scores...)))
-	require.NoError(t, target.Merge(background, ranking.Sum, source))
+	require.NoError(t, target.Merge(background, ranking.Max, times(atomicMerge/len(scores)+1, source)...))
 	require.Equal(t, modelOf(ranking.Options{}, scores...).entries(), collect(t, target))
 }

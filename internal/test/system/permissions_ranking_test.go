@@ -112,12 +112,12 @@ func useBoard(c *calls, b *ranking.Leaderboard, ties ranking.Ties) {
 
 func mergeInChunks(c *calls, client redispatterns.Client) {
 	tag, scores := "{"+redistest.ID()+"}", map[string]float64{}
-	for i := range 700 {
+	for i := range 2700 {
 		scores[strconv.Itoa(i)] = 1
 	}
 	source, err := ranking.New(client, tag+"source", nil)
 	c.did("New", err)
-	target, err := ranking.New(client, tag+"target", nil)
+	target, err := ranking.New(client, tag+"target", &ranking.Options{Ties: ranking.Dense}) // in chunks above 8000 members
 	c.did("New", err)
 	c.did("Leaderboard.SetMany", source.SetMany(c.ctx, scores))
 	c.did("Leaderboard.Merge", target.Merge(c.ctx, ranking.Sum, source, source, source))
