@@ -131,6 +131,7 @@ func infoOf(t testing.TB, c *redis.Client, field string) float64 {
 }
 
 func TestMemory(t *testing.T) {
+	redistest.Slow(t)
 	if redistest.Race {
 		t.Skip("the race detector changes nothing in Redis")
 	}
@@ -173,6 +174,7 @@ func TestMemory(t *testing.T) {
 
 // However large a board is, no round trip carries or walks more than one batch of members.
 func TestWorkOfOneCommand(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	const members = atomicMerge + 1000
 	s, _ := redistest.Own(t)

@@ -40,19 +40,10 @@ func (s *store) discard(ctx context.Context, patience time.Duration, l leftovers
 		cancel()
 	})()
 	err := s.deleteLeftovers(limited, l)
-	for err != nil && isOutage(err) && rediscall.Sleep(limited, discardPause) {
+	for err != nil && !rediscall.IsFinal(err) && !errors.Is(err, redis.ErrClosed) && rediscall.Sleep(limited, discardPause) {
 		err = s.deleteLeftovers(limited, l)
 	}
 	if err != nil {
 		discardLog.Log(ctx, slog.LevelWarn, "ranking: temporary keys may stay for an hour", "board", s.name, "err", err)
 	}
-}
-
-// isOutage reports whether a command that failed with err may succeed in a moment.
-func isOutage(err error) bool {
-	if !rediscall.IsReply(err) {
-		return !errors.Is(err, redis.ErrClosed)
-	}
-	return redis.IsLoadingError(err) || redis.IsReadOnlyError(err) || redis.IsClusterDownError(err) ||
-		redis.IsMasterDownError(err) || redis.IsNoReplicasError(err) || redis.IsMaxClientsError(err)
 }

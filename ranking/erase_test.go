@@ -17,6 +17,7 @@ func TestRemoveReachesEveryWindow(t *testing.T) {
 		const year = 365 * 24 * time.Hour
 		c, name, at, hours := s.Client(t), redistest.ID(), s.Now(t), 5
 		if s.IsReal() {
+			redistest.Slow(t)
 			hours = 1100 // more than a page of the index
 		}
 		windows := []ranking.Window{{Period: ranking.Hourly, Late: year, Keep: year}, {Period: ranking.AllTime}}

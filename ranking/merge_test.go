@@ -66,6 +66,8 @@ func TestLargeMerge(t *testing.T) {
 			name, opts := redistest.ID(), ranking.Options{MaxSize: 200 * int(how)}
 			if s.IsReal() {
 				opts.Ties = ranking.Dense
+			} else if how != ranking.Sum { // miniredis takes a second for each
+				continue
 			}
 			m, b := newModel(&opts), newBoardNamed(t, c, name, &opts)
 			for _, z := range must(c.ZUnionWithScores(background, redis.ZStore{Keys: keys, Aggregate: aggregate}).Result()) {

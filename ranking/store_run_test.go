@@ -40,7 +40,6 @@ func TestEveryOperationOnEveryClient(t *testing.T) {
 	}
 }
 
-
 // A moveCase is a call on boards with the given scores.
 type moveCase struct {
 	name   string

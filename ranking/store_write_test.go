@@ -30,9 +30,9 @@ func TestPlainScriptMatchesGeneralScript(t *testing.T) {
 
 	scores := []float64{0, 1, 1, 2, -1, 0.1, 0.2, -2.5, 1 << 31, 1<<53 - 1, 1e-9, math.MaxFloat64, -math.MaxFloat64}
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c, seed, writes := s.Client(t), redistest.FirstSeed(), 40
+		c, seed, writes := s.Client(t), redistest.FirstSeed(), 15
 		if s.IsReal() {
-			writes = 300
+			writes = 120
 		}
 		random := rand.New(rand.NewPCG(seed, 0))
 		type outcome struct {

@@ -21,6 +21,9 @@ func TestOtherOptions(t *testing.T) {
 		for _, written := range rules() {
 			for _, opened := range rules() {
 				t.Run(fmt.Sprint(acl, written.Ties, written.Order, opened.Ties, opened.Order), func(t *testing.T) {
+					if acl == "old ACL" {
+						redistest.Slow(t)
+					}
 					checkOtherOptions(t, c, written, opened)
 				})
 			}

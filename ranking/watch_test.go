@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -256,4 +257,36 @@ func TestWindowsAndBoardsDoNotShareAPoll(t *testing.T) {
 		w.stop()
 		require.Equal(t, [][]ranking.Entry{{}}, w.take(other))
 	})
+}
+
+// Hundreds of watchers outlast a short outage, and each learns of the first change after it.
+func TestWatchersOutlastAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, outage := range redistest.Outages {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			const watchers = 300
+			network := s.Network(t)
+			b := newBoardNamed(t, network.Client(t, redistest.ObeyContext), "game", nil)
+			ctx, cancel := context.WithTimeout(background, 5*time.Second)
+			defer cancel()
+			var informed atomic.Int32
+			var wg sync.WaitGroup
+			for range watchers {
+				wg.Go(func() {
+					for top := range b.Watch(ctx, 3, 100*time.Millisecond) {
+						if len(top) == 1 {
+							informed.Add(1)
+							return
+						}
+					}
+				})
+			}
+			redistest.Sleep(time.Second)
+			<-network.Interrupt(outage, 2*time.Second)
+			fill(t, newBoardNamed(t, s.Client(t), "game", nil), scored{"alice", 1})
+			wg.Wait()
+			require.EqualValues(t, watchers, informed.Load(), outage)
+			redistest.Sleep(2 * time.Second) // go-redis redials in the background
+		})
+	}
 }

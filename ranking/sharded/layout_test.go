@@ -1,12 +1,14 @@
 package sharded
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns/internal/logging"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/ranking"
 )
@@ -70,4 +72,24 @@ func TestShardsWithoutMarker(t *testing.T) {
 	must(eight.Set(background, "bob", 1))
 	require.EqualValues(t, 501, must(four.Increment(background, "ann", 1)).Score)
 	require.EqualError(t, failure(four.Get(background, "cy")), `ranking/sharded: get "ranking:game": member not found`)
+}
+
+// The write has succeeded, so only the log tells that its marker is unconfirmed.
+func TestFailedConfirmationIsLogged(t *testing.T) {
+	confirmLog = new(logging.Throttle)
+	logged, c := redistest.CaptureLog(t), redistest.Mini(t).Client(t)
+	b, isBroken := newBoard(t, c, 4, nil), true
+	c.AddHook(redistest.Around(func(cmds []redis.Cmder, send func() error) error {
+		if isBroken && slices.Contains(cmds[0].Args(), any("4?")) && slices.Contains(cmds[0].Args(), any("4")) {
+			return redis.ErrClosed
+		}
+		return send()
+	}))
+	must(b.Set(background, "alice", 1))
+	must(b.Set(background, "alice", 2))
+	require.Len(t, logged.Lines(), 1, "the second record is throttled")
+	require.Contains(t, logged.Lines()[0], "the number of shards is not recorded")
+	isBroken = false
+	must(b.Set(background, "alice", 3))
+	require.Equal(t, "4", c.Get(background, b.marker).Val())
 }
