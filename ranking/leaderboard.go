@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
@@ -61,7 +62,7 @@ func New(client redispatterns.Client, name string, opts *Options) (*Leaderboard,
 
 // leaderboard returns the Leaderboard that has the name of the store.
 func (s *store) leaderboard() *Leaderboard {
-	only := s.board("", "")
+	only := s.board(boardfmt.Window{})
 	return &Leaderboard{s, func(context.Context) (*board, error) { return only, nil }, only.key}
 }
 

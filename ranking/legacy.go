@@ -3,6 +3,8 @@ package ranking
 import (
 	"context"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 )
 
 // This file reads two stored forms that nothing creates any more: an hour that is split over two boards,
@@ -17,12 +19,12 @@ func (w *Windows) afterNewYear(b *board) *board {
 	if b.period != Hourly {
 		return nil
 	}
-	turn := time.Date(b.span.end.UTC().Year(), time.January, 1, 0, 0, 0, 0, time.UTC)
-	if !turn.After(b.span.begin) || !turn.Before(b.span.end) {
+	turn, ok := boardfmt.NewYearWithin(b.span.begin, b.span.end)
+	if !ok {
 		return nil
 	}
-	part := span{label: turn.Format(hourLabel), begin: turn, end: b.span.end}
-	rest := w.board(b.kind, ":"+part.label)
+	part := span{label: boardfmt.Label(boardfmt.Hourly, turn), begin: turn, end: b.span.end}
+	rest := w.board(boardfmt.Window{Kind: boardfmt.Hourly, Label: part.label})
 	rest.period, rest.span = Hourly, part
 	rest.opens, rest.closes, rest.expires = b.opens, b.closes, b.expires
 	return rest

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
@@ -86,7 +87,7 @@ func (o *Options) resolve(name string) (Options, error) {
 		opts.Timeout = defaultTimeout
 	}
 	if opts.Prefix == "" {
-		opts.Prefix = "ranking:"
+		opts.Prefix = boardfmt.DefaultPrefix
 	}
 	switch {
 	case opts.Order > LowestFirst:

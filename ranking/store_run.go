@@ -4,85 +4,50 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/script"
-	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // Scripts declare all companions that a board could have. Redis refuses keys that do not exist while
 // their slot migrates, and keys outside the user's ACL. Neither may stop a board that does not need
 // them, so such a call is sent again without the absent companions.
 
+// A boardScript is a script in two forms, for a first call with all keys and a second with fewer.
+type boardScript struct {
+	noWait       *script.Script // fails at once on a migrating slot
+	wait         *script.Script // waits until the slot has moved
+	returnsWords bool           // one string instead of an array, which Redis builds faster
+}
+
+func newBoardScript(sc *script.Script, returnsWords bool) boardScript {
+	return boardScript{noWait: sc.NoWait(redis.IsTryAgainError), wait: sc, returnsWords: returnsWords}
+}
+
 // run runs a script whose keys begin with those of the given number of boards.
-func (s *store) run(ctx context.Context, sc *script.Script, boards int, keys script.Keys, args ...any) ([]string, error) {
-	reply, err := s.try(ctx, sc, keys, args)
+func (s *store) run(ctx context.Context, sc boardScript, boards int, keys script.Keys, args ...any) ([]string, error) {
+	reply, err := s.send(ctx, sc.noWait, sc.returnsWords, keys, args)
 	if !areKeysRefused(err) {
 		return reply, err
 	}
 	if keys, err = s.withoutAbsent(ctx, boards, keys); err != nil {
 		return nil, err
 	}
-	return s.send(ctx, sc, keys, args)
+	return s.send(ctx, sc.wait, sc.returnsWords, keys, args)
 }
 
 // send runs a script with exactly these keys.
-func (s *store) send(ctx context.Context, sc *script.Script, keys script.Keys, args []any) ([]string, error) {
-	if returnsWords(sc) {
+func (s *store) send(ctx context.Context, sc *script.Script, returnsWords bool, keys script.Keys, args []any) ([]string, error) {
+	if returnsWords {
 		return sc.Words(ctx, s.client, keys, args...)
 	}
 	return sc.Strings(ctx, s.client, script.AnyLength, keys, args...)
 }
 
-func returnsWords(sc *script.Script) bool { return sc == writeScript || sc == incrementScript }
-
-// evalSHA is one attempt of send.
-func (s *store) evalSHA(ctx context.Context, sc *script.Script, command []any) ([]string, error) {
-	if returnsWords(sc) {
-		cmd := redis.NewStringCmd(ctx, command...)
-		err := s.client.Process(ctx, cmd)
-		return strings.Fields(cmd.Val()), err
-	}
-	cmd := redis.NewStringSliceCmd(ctx, command...)
-	err := s.client.Process(ctx, cmd)
-	return cmd.Val(), err
-}
-
 func areKeysRefused(err error) bool {
 	return err != nil && (redis.IsTryAgainError(err) || redis.IsPermissionError(err))
-}
-
-// try runs a script, but does not wait for a migrating slot.
-func (s *store) try(ctx context.Context, sc *script.Script, keys script.Keys, args []any) ([]string, error) {
-	if topology.IsSingle(s.client.Redis) {
-		return s.send(ctx, sc, keys, args)
-	}
-	type outcome struct {
-		reply     []string
-		migrating error
-	}
-	repeat := rediscall.Repeat[outcome]
-	if sc == incrementScript {
-		repeat = rediscall.RepeatUnexecuted[outcome]
-	}
-	all := sc.Args(keys, args...)
-	result, err := repeat(ctx, s.client, keys[0].(string), func(ctx context.Context) (outcome, error) {
-		reply, err := s.evalSHA(ctx, sc, all)
-		if err != nil && redis.IsTryAgainError(err) {
-			return outcome{migrating: err}, nil
-		}
-		return outcome{reply: reply}, err
-	})
-	switch {
-	case err == nil:
-		return result.reply, result.migrating
-	case redis.HasErrorPrefix(err, "NOSCRIPT"):
-		return s.send(ctx, sc, keys, args)
-	}
-	return nil, err
 }
 
 // withoutAbsent returns keys in which each board stands in for its companions that do not exist or may

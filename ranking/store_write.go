@@ -46,10 +46,11 @@ func (s *store) write(ctx context.Context, boards []*board, c change) ([]string,
 	if slices.ContainsFunc(boards, (*board).isTimed) {
 		keys = append(keys, s.index)
 	}
+	isSentOnce := c.verb == add && c.operation.id == ""
 	switch {
 	case c.operation.id != "":
 		keys = append(keys, s.operationKeys(c.operation, c.member, boards)...)
-	case c.verb == add:
+	case isSentOnce:
 		sc = incrementScript
 	}
 	args := s.writeArgs(make([]any, 0, 9), boards, c)
@@ -66,7 +67,7 @@ func (s *store) write(ctx context.Context, boards []*board, c change) ([]string,
 		reply, err = s.run(ctx, sc, len(boards), keys, args...)
 	}
 	switch {
-	case err != nil && sc == incrementScript:
+	case err != nil && isSentOnce:
 		return nil, noReply(err)
 	case err != nil:
 		return nil, err
@@ -125,7 +126,7 @@ func parseChanged(reply []string) (int64, error) {
 func (s *store) clear(ctx context.Context, b *board) error {
 	token, markers := rand.Text(), script.Keys{b.readKeys[versionKey], s.companion(b, "epoch")}
 	args := []any{s.order, s.ties, token}
-	if _, err := s.try(ctx, clearScript, slices.Concat(b.writeKeys, markers), args); !areKeysRefused(err) {
+	if _, err := clearScript.noWait.Strings(ctx, s.client, script.AnyLength, slices.Concat(b.writeKeys, markers), args...); !areKeysRefused(err) {
 		return err
 	}
 	// While the slot migrates, a new key needs a command of its own.
@@ -166,7 +167,7 @@ func (s *store) removeAll(ctx context.Context, boards []*board, members []string
 // needs none of them, so it works during a slot move even though a window of the future is always absent.
 func (s *store) remove(ctx context.Context, boards []*board, members []string, from string) ([]string, error) {
 	allKeys, allArgs := s.removal(boards, members, from, true)
-	reply, err := s.try(ctx, removeScript, allKeys, allArgs)
+	reply, err := removeScript.noWait.Strings(ctx, s.client, script.AnyLength, allKeys, allArgs...)
 	if !areKeysRefused(err) {
 		return reply, err
 	}
@@ -188,11 +189,11 @@ func (s *store) remove(ctx context.Context, boards []*board, members []string, f
 	if log := keysPerBoard * len(boards); found[keys[log]] != keyPresent {
 		keys[log] = keys[0]
 	}
-	if reply, err = s.try(ctx, removeScript, keys, args); err == nil || !redis.IsTryAgainError(err) {
+	if reply, err = removeScript.noWait.Strings(ctx, s.client, script.AnyLength, keys, args...); err == nil || !redis.IsTryAgainError(err) {
 		return reply, err
 	}
 	// Some keys have moved already. Absent ones may be created while the call waits for the others.
-	return s.send(ctx, removeScript, allKeys, allArgs)
+	return removeScript.wait.Strings(ctx, s.client, script.AnyLength, allKeys, allArgs...)
 }
 
 // removal returns the keys and arguments of remove.lua.
@@ -240,11 +241,11 @@ func (s *store) buildScores(ctx context.Context, b *board) error {
 // Addresses cannot tell: a server can have several, and all Sentinel clients report the same.
 func (s *store) checkDatabase(ctx context.Context, other *store, at *board) error {
 	keys := script.Keys{at.key, other.keyOf("staged") + ":" + rand.Text()}
-	if _, err := scratchScript.Ints(ctx, s.client, 1, keys, s.order, s.ties, "create"); err != nil {
+	if _, err := scratchScript.wait.Ints(ctx, s.client, 1, keys, s.order, s.ties, "create"); err != nil {
 		return err
 	}
 	defer s.discard(ctx, discardTime, leftovers{beside: at.key, keys: keys[1:]})
-	seen, err := scratchScript.Ints(ctx, other.client, 1, keys, s.order, s.ties, "count")
+	seen, err := scratchScript.wait.Ints(ctx, other.client, 1, keys, s.order, s.ties, "count")
 	if err == nil && seen[0] == 0 {
 		return fmt.Errorf("%q is in another database or on another server: copy it with Replace", at.key)
 	}
@@ -258,7 +259,7 @@ func (s *store) deleteLeftovers(ctx context.Context, l leftovers) error {
 	if l.nameInLog != "" {
 		keys, argsWithLog = append(keys, s.removals), append(args, l.nameInLog)
 	}
-	_, err := s.try(ctx, scratchScript, keys, argsWithLog)
+	_, err := scratchScript.noWait.Strings(ctx, s.client, script.AnyLength, keys, argsWithLog...)
 	if err == nil || !redis.IsTryAgainError(err) {
 		return err
 	}
@@ -267,7 +268,7 @@ func (s *store) deleteLeftovers(ctx context.Context, l leftovers) error {
 		if key == s.removals {
 			args = argsWithLog
 		}
-		if _, err := s.send(ctx, scratchScript, script.Keys{key, key}, args); err != nil {
+		if _, err := scratchScript.wait.Strings(ctx, s.client, script.AnyLength, script.Keys{key, key}, args...); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,8 @@ package ranking
 import (
 	"cmp"
 	"strings"
+
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 )
 
 // ranker returns a function that makes entries of consecutive rows, best first. The position of the
@@ -36,11 +38,11 @@ const numberLength = 10
 // memberOf returns the member that is stored under the given name. It reports false if only the
 // board's companion can tell.
 func (s *store) memberOf(name string) (member string, ok bool) {
-	if len(name) <= numberLength || (name[0] != 0x00 && name[0] != 0xff) {
+	if len(name) <= numberLength || (name[0] != boardfmt.HighestFirstMark && name[0] != boardfmt.LowestFirstMark) {
 		return name, true
 	}
 	hasDigits := !strings.ContainsFunc(name[1:numberLength], func(r rune) bool { return r < '0' || r > 'o' })
-	mark := [...]byte{HighestFirst: 0x00, LowestFirst: 0xff}[s.options.Order]
+	mark := [...]byte{HighestFirst: boardfmt.HighestFirstMark, LowestFirst: boardfmt.LowestFirstMark}[s.options.Order]
 	if s.options.Ties == EarliestFirst && name[0] == mark {
 		return name[numberLength:], hasDigits
 	}

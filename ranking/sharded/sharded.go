@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/ranking"
@@ -67,7 +68,7 @@ func newLeaderboard(client redispatterns.Client, name string, shards int, opts *
 		o = *opts
 	}
 	if o.Prefix == "" {
-		o.Prefix = "ranking:"
+		o.Prefix = boardfmt.DefaultPrefix
 	}
 	if strings.ContainsAny(o.Prefix, "{}") {
 		return nil, fmt.Errorf("Options.Prefix is %q, must not contain braces: each shard has a tag of its own", o.Prefix)
@@ -91,12 +92,11 @@ func newLeaderboard(client redispatterns.Client, name string, shards int, opts *
 	return b, nil
 }
 
-// prefixes returns what precedes the name in the keys of n shards. The number is part of it, so that
-// boards with different numbers do not mix.
+// prefixes returns what precedes the name in the keys of n shards.
 func (b *Leaderboard) prefixes(n int) []string {
 	prefixes := tags(n)
 	for i, tag := range prefixes {
-		prefixes[i] = fmt.Sprintf("%s~shard:%d:{%s}:", b.options.Prefix, n, tag)
+		prefixes[i] = boardfmt.ShardPrefix(b.options.Prefix, n, tag)
 	}
 	return prefixes
 }

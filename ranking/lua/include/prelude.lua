@@ -6,7 +6,7 @@
 --   scores   for ties dense: a sorted set that has each score once
 --   numbers  for ties earliest: a hash from member to number. If others already have the score of a
 --            member, it is stored as a number and its name, and so sorts behind them. A number has
---            ten bytes and begins with the mark of the order. boardfmt.Unnumber shows one.
+--            ten bytes and begins with the mark of the order. change.lua shows one.
 --   the draft of scores (see draft.lua) in a script that writes, or else the version (see stage.lua)
 -- The key of the board may stand in for a companion that does not exist.
 --
