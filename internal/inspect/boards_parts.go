@@ -1,0 +1,210 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
+	"github.com/redispatterns/redispatterns/internal/keyscan"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/ranking"
+)
+
+// A part of a board is a sorted set with members: the board itself, a window or a shard. This file finds
+// parts, and opens them with package ranking.
+
+// boardParts returns the keys that can be parts of boards with exactly this prefix.
+func boardParts(keys []string, prefix string) (parts []boardfmt.Key) {
+	for _, key := range keys {
+		if part, ok := boardfmt.Parse(key, prefix); ok && part.Board != "" && part.Prefix == prefix {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+func boardPartKey(part boardfmt.Key) string {
+	if part.Shards > 0 {
+		return part.ShardPrefix + strings.TrimPrefix(part.Board, part.Prefix)
+	}
+	return boardfmt.KeysOf(part.Prefix, part.Board).Members(part.Window)
+}
+
+// compareBoardParts sorts each board before its windows, and those before its shards.
+func compareBoardParts(x, y boardfmt.Key) int {
+	return cmp.Or(
+		cmp.Compare(x.Board, y.Board), cmp.Compare(x.Shards, y.Shards),
+		cmp.Compare(slices.Index(boardfmt.Kinds, x.Window.Kind), slices.Index(boardfmt.Kinds, y.Window.Kind)),
+		cmp.Compare(x.Window.Label, y.Window.Label), cmp.Compare(x.ShardPrefix, y.ShardPrefix),
+	)
+}
+
+// measureBoards enters the number of members of each part into sizes. It leaves out keys that do not exist
+// or are no sorted sets.
+func (in *Inspector) measureBoards(ctx context.Context, parts []boardfmt.Key, sizes map[boardfmt.Key]int) error {
+	if len(parts) == 0 {
+		return nil
+	}
+	cmds, err := in.askBoards(ctx, boardPartKey(parts[0]), func(ctx context.Context) (cmds []redis.Cmder) {
+		for _, part := range parts {
+			cmds = append(cmds, redis.NewIntCmd(ctx, "zcard", boardPartKey(part)))
+		}
+		return cmds
+	})
+	for i, cmd := range cmds {
+		if n := cmd.(*redis.IntCmd).Val(); n > 0 {
+			sizes[parts[i]] = int(n)
+		}
+	}
+	return err
+}
+
+// askBoards sends reads in one round trip. A key of another type reads as an absent one.
+func (in *Inspector) askBoards(ctx context.Context, key string, reads func(context.Context) []redis.Cmder) ([]redis.Cmder, error) {
+	client, err := rediscall.NewClient(in.Client, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return rediscall.Repeat(ctx, client, key, func(ctx context.Context) ([]redis.Cmder, error) {
+		cmds := reads(ctx)
+		if err := client.Pipelined(ctx, cmds...); err != nil && !rediscall.IsReply(err) {
+			return nil, err
+		}
+		for _, cmd := range cmds {
+			if err := cmd.Err(); err != nil && !errors.Is(err, redis.Nil) && !redis.HasErrorPrefix(err, "WRONGTYPE") {
+				return nil, err
+			}
+		}
+		return cmds, nil
+	})
+}
+
+// A namedBoard is the board that an operator asks for.
+type namedBoard struct {
+	in       *Inspector
+	name     string
+	noPrefix bool
+	prefix   string // of windows and companions, which have one even with noPrefix
+	key      string
+}
+
+func (in *Inspector) namedBoard(prefix, name string) (namedBoard, error) {
+	b := namedBoard{in: in, name: name, noPrefix: prefix == "", prefix: cmp.Or(prefix, boardfmt.DefaultPrefix), key: prefix + name}
+	_, err := ranking.New(in.Client, name, &ranking.Options{Prefix: prefix, NoPrefix: b.noPrefix}) // which checks both
+	return b, err
+}
+
+// whole returns the part that is the board itself.
+func (b namedBoard) whole() boardfmt.Key { return boardfmt.Key{Prefix: b.prefix, Board: b.key} }
+
+// pattern matches the windows and the shards of b, and other keys too.
+func (b namedBoard) pattern() string {
+	return keyscan.Escape(b.prefix) + "~*" + keyscan.Escape(b.name) + "*"
+}
+
+// own returns those of the keys that are windows or shards of b.
+func (b namedBoard) own(keys []string) (parts []boardfmt.Key) {
+	for _, part := range boardParts(keys, b.prefix) {
+		key := boardPartKey(part)
+		part.Board = b.key
+		if boardPartKey(part) == key && (part.Shards == 0 || !b.noPrefix) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// storedOptions returns what the companions of a window reveal: Dense, or EarliestFirst and its order.
+func (b namedBoard) storedOptions(ctx context.Context, w boardfmt.Window) (ranking.Options, error) {
+	keys := boardfmt.KeysOf(b.prefix, b.key)
+	numbers := keys.Companion(w, boardfmt.Numbers)
+	cmds, err := b.in.askBoards(ctx, b.key, func(ctx context.Context) []redis.Cmder {
+		return []redis.Cmder{redis.NewIntCmd(ctx, "exists", numbers), redis.NewIntCmd(ctx, "exists", keys.Companion(w, boardfmt.Scores))}
+	})
+	switch {
+	case err != nil:
+		return ranking.Options{}, err
+	case cmds[0].(*redis.IntCmd).Val() > 0: // first, because a board that was switched from Dense has both
+		order, err := b.recordedOrder(ctx, numbers)
+		return ranking.Options{Ties: ranking.EarliestFirst, Order: order}, err
+	case cmds[1].(*redis.IntCmd).Val() > 0:
+		return ranking.Options{Ties: ranking.Dense}, nil
+	}
+	return ranking.Options{}, nil
+}
+
+// recordedOrder reads the mark of any number in a hash. If that number has just been removed, the result
+// may be wrong, and package ranking then reports a mismatch.
+func (b namedBoard) recordedOrder(ctx context.Context, numbers string) (ranking.Order, error) {
+	text := func(args ...any) (string, error) {
+		cmds, err := b.in.askBoards(ctx, numbers, func(ctx context.Context) []redis.Cmder {
+			return []redis.Cmder{redis.NewStringCmd(ctx, args...)}
+		})
+		if err != nil {
+			return "", err
+		}
+		return cmds[0].(*redis.StringCmd).Val(), nil
+	}
+	member, err := text("hrandfield", numbers)
+	if err != nil {
+		return 0, err
+	}
+	number, err := text("hget", numbers, member)
+	if number != "" && number[0] == boardfmt.LowestFirstMark {
+		return ranking.LowestFirst, nil
+	}
+	return ranking.HighestFirst, err
+}
+
+// open returns a part as a Leaderboard with the Ties and the Order of opts.
+func (b namedBoard) open(ctx context.Context, part boardfmt.Key, opts ranking.Options) (*ranking.Leaderboard, error) {
+	opts.Timeout, opts.NoPrefix = timeout, b.noPrefix
+	if !b.noPrefix {
+		opts.Prefix = cmp.Or(part.ShardPrefix, b.prefix)
+	}
+	if part.Window.Kind == "" {
+		return ranking.New(b.in.Client, b.name, &opts)
+	}
+	window, end, err := b.windowOf(ctx, part)
+	if err != nil {
+		return nil, err
+	}
+	windows, err := ranking.NewWindows(b.in.Client, b.name, []ranking.Window{window}, &opts)
+	if err != nil {
+		return nil, err
+	}
+	return windows.BoardBefore(window.Period, end), nil
+}
+
+// windowOf returns a Window that gives the label of part to the period that ends at the returned time. The
+// application's time zone is unknown, but a label is the same in UTC.
+func (b namedBoard) windowOf(ctx context.Context, part boardfmt.Key) (ranking.Window, time.Time, error) {
+	begin, _ := part.Window.Begin()
+	switch part.Window.Kind {
+	case boardfmt.Daily:
+		return ranking.Window{Period: ranking.Daily}, begin.AddDate(0, 0, 1), nil
+	case boardfmt.Weekly:
+		return ranking.Window{Period: ranking.Weekly, WeekStart: new(begin.Weekday())}, begin.AddDate(0, 0, 7), nil
+	case boardfmt.Monthly:
+		return ranking.Window{Period: ranking.Monthly}, begin.AddDate(0, 1, 0), nil
+	}
+	// In some zones, hours begin at half or a quarter past the hour of UTC.
+	hourly, end := ranking.Window{Period: ranking.Hourly, Location: time.FixedZone("", -60*begin.Minute())}, begin.Add(time.Hour)
+	turn, ok := boardfmt.NewYearWithin(begin, end)
+	if !ok {
+		return hourly, end, nil
+	}
+	rest, sizes := part, map[boardfmt.Key]int{}
+	rest.Window.Label = boardfmt.Label(boardfmt.Hourly, turn)
+	err := b.in.measureBoards(ctx, []boardfmt.Key{rest}, sizes)
+	if sizes[rest] > 0 {
+		end = turn
+	}
+	return hourly, end, err
+}
