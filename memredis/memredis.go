@@ -22,6 +22,7 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
@@ -57,7 +58,7 @@ func New() *Client {
 
 		PoolSize:         poolSize,
 		PipelinePoolSize: -1,
-		ConnMaxIdleTime:  -1,
+		ConnMaxIdleTime:  time.Minute,
 		ReadBufferSize:   4 << 10,
 		WriteBufferSize:  4 << 10,
 
@@ -71,7 +72,8 @@ func New() *Client {
 // connections, and a call that is under way may lose its reply.
 //
 // The server keeps its data, and TTLs keep running. After SetDown(false) the first command succeeds,
-// however many have failed.
+// however many have failed. A rate limiter whose circuit breaker has opened, after three failed calls,
+// recovers as it does from a real outage: in the background, within a second.
 func (c *Client) SetDown(down bool) { c.link.gate.SetShut(down) }
 
 // Close closes the client and stops the server, whose data is lost. It waits for the server's
