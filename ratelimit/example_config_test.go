@@ -8,6 +8,7 @@ import (
 	"log"
 	"time"
 
+	"github.com/redispatterns/redispatterns/memredis"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
@@ -28,8 +29,8 @@ func ExampleParseLimit() {
 }
 
 func ExampleSpec() {
-	rdb, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
 	var config struct {
 		API ratelimit.Spec `json:"api"`
@@ -42,46 +43,45 @@ func ExampleSpec() {
 		log.Fatal(err)
 	}
 	result, err := limiter.Allow(context.Background(), "user42")
-	fmt.Println(result.Remaining, err)
-	// Output: 19 <nil>
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(result.Remaining, "more requests fit at once")
+	// Output: 19 more requests fit at once
 }
 
 func ExampleSpec_Set() {
 	spec := ratelimit.Spec{Limit: ratelimit.PerMinute(100)} // the default
 	flags := flag.NewFlagSet("api", flag.ExitOnError)
 	flags.Var(&spec, "limit", "requests per client")
-	err := flags.Parse([]string{"-limit", "5 per 15 minutes"})
-	fmt.Println(spec, err)
+	if err := flags.Parse([]string{"-limit", "5 per 15 minutes"}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("from the flag:", spec)
 
-	err = spec.Set("unlimited") // from an environment variable, say
-	fmt.Println(spec, err)
+	if err := spec.Set("unlimited"); err != nil { // such as os.Getenv("LIMIT")
+		log.Fatal(err)
+	}
+	fmt.Println("from the environment:", spec)
 	// Output:
-	// 5/15m <nil>
-	// unlimited <nil>
+	// from the flag: 5/15m
+	// from the environment: unlimited
 }
 
-// Packages for YAML, TOML and environment variables call these methods.
+// Packages for YAML, TOML and environment variables call this method.
 func ExampleSpec_UnmarshalText() {
 	var spec ratelimit.Spec
 	if err := spec.UnmarshalText([]byte("1k per month")); err != nil {
 		log.Fatal(err)
 	}
-	text, err := spec.MarshalText()
-	fmt.Printf("%q %q %v\n", text, spec.Schedule, err)
-	// Output: "1000/month UTC" "month UTC" <nil>
+	fmt.Println(spec.Events, "events in each", spec.Schedule)
+	// Output: 1000 events in each month UTC
 }
 
-// A Spec also reads JSON that was written for a Limit.
-func ExampleSpec_UnmarshalJSON() {
-	var spec ratelimit.Spec
-	err := spec.UnmarshalJSON([]byte(`{"Events": 10, "Per": 1000000000, "Burst": 0}`))
-	fmt.Println(spec, err)
-	// Output: 10/s <nil>
-}
-
+// A customer's quota renews on the day on which they subscribed.
 func ExampleLimit_StartingAt() {
-	rdb, stop := connect() // on 9 August, at noon
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
 	subscribed := map[string]time.Time{"acme": time.Date(2026, 1, 15, 0, 0, 0, 0, time.UTC)}
 	quota := ratelimit.Monthly(1000, time.UTC)
@@ -97,6 +97,10 @@ func ExampleLimit_StartingAt() {
 		log.Fatal(err)
 	}
 	result, err := limiter.Allow(context.Background(), "acme")
-	fmt.Println("renews in", result.ResetAfter.Round(time.Hour).Hours()/24, "days", err)
-	// Output: renews in 5.5 days <nil>
+	if err != nil {
+		log.Fatal(err)
+	}
+	renewal := time.Now().Add(result.ResetAfter).Round(time.Hour).UTC()
+	fmt.Println("the quota renews on day", renewal.Day())
+	// Output: the quota renews on day 15
 }

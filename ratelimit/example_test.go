@@ -5,38 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net/http"
-	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns/memredis"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-// connect returns a client of a Redis whose clock stands still at noon.
-func connect() (client *redis.Client, stop func()) {
-	server := miniredis.NewMiniRedis()
-	if err := server.Start(); err != nil {
-		log.Fatal(err)
-	}
-	server.SetTime(time.Date(2026, 8, 9, 12, 0, 0, 0, time.UTC))
-	client = redis.NewClient(&redis.Options{Addr: server.Addr(), ContextTimeoutEnabled: true})
-	return client, func() {
-		_ = client.Close()
-		server.Close()
-	}
-}
-
 func ExampleLimiter_Allow() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
 
-	limiter, err := ratelimit.NewSlidingWindow(client, "invite", ratelimit.PerHour(2), nil)
+	limiter, err := ratelimit.NewSlidingWindow(rdb, "invite", ratelimit.PerHour(2), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -57,16 +38,17 @@ func ExampleLimiter_Allow() {
 	// denied, try again in 1h0m0s
 }
 
+// A quota for the calendar month, which begins at midnight in Tokyo.
 func ExampleNewFixedWindow() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
 
 	tokyo, err := time.LoadLocation("Asia/Tokyo")
 	if err != nil {
 		log.Fatal(err)
 	}
-	exports, err := ratelimit.NewFixedWindow(client, "export", ratelimit.Monthly(100, tokyo), nil)
+	exports, err := ratelimit.NewFixedWindow(rdb, "export", ratelimit.Monthly(100, tokyo), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -74,15 +56,16 @@ func ExampleNewFixedWindow() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(result.Remaining, "left until", time.Date(2026, 8, 9, 21, 0, 0, 0, tokyo).Add(result.ResetAfter).Round(time.Minute).Format(time.DateTime))
-	// Output: 70 left until 2026-09-01 00:00:00
+	renewal := time.Now().Add(result.ResetAfter).Round(time.Hour).In(tokyo)
+	fmt.Println(result.Remaining, "exports left until day", renewal.Day(), "at", renewal.Format("15:04 MST"))
+	// Output: 70 exports left until day 1 at 00:00 JST
 }
 
 func ExampleNewSlidingCounter() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
-	limiter, err := ratelimit.NewSlidingCounter(client, "api", ratelimit.PerHour(5000), nil)
+	limiter, err := ratelimit.NewSlidingCounter(rdb, "api", ratelimit.PerHour(5000), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -90,16 +73,16 @@ func ExampleNewSlidingCounter() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(result.Allowed, result.Remaining)
-	// Output: true 4999
+	fmt.Println(result.Remaining, "of", result.Limit, "requests left")
+	// Output: 4999 of 5000 requests left
 }
 
 func ExampleNewTokenBucket() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
-	// Three at once, and then one every ten seconds.
-	limiter, err := ratelimit.NewTokenBucket(client, "sms", ratelimit.Limit{Events: 6, Per: time.Minute, Burst: 3}, nil)
+	// Three at once, and then one every ten minutes.
+	limiter, err := ratelimit.NewTokenBucket(rdb, "sms", ratelimit.Limit{Events: 6, Per: time.Hour, Burst: 3}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -108,19 +91,23 @@ func ExampleNewTokenBucket() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(result.Allowed, result.Remaining, result.RetryAfter)
+		if result.Allowed {
+			fmt.Println("sent")
+		} else {
+			fmt.Println("the next message fits in", result.RetryAfter.Round(time.Minute))
+		}
 	}
 	// Output:
-	// true 2 0s
-	// true 1 0s
-	// true 0 0s
-	// false 0 10s
+	// sent
+	// sent
+	// sent
+	// the next message fits in 10m0s
 }
 
 // Each plan has a limit per minute and a quota for the calendar month.
 func ExampleNewRules() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
 
 	type plan struct{ perMinute, perMonth ratelimit.Limit }
@@ -129,7 +116,7 @@ func ExampleNewRules() {
 		"in-house":  {ratelimit.PerMinute(6000), ratelimit.Unlimited},
 		"suspended": {ratelimit.PerMinute(0), ratelimit.Limit{}},
 	}
-	limiter, err := ratelimit.NewRules(client, "plans", []ratelimit.Rule{
+	limiter, err := ratelimit.NewRules(rdb, "plans", []ratelimit.Rule{
 		{Name: "minute", Limit: ratelimit.PerMinute(60), LimitFor: func(_ context.Context, account string) (ratelimit.Limit, error) {
 			return plans[account].perMinute, nil
 		}},
@@ -145,21 +132,21 @@ func ExampleNewRules() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(account, result.Allowed, result.Remaining, "of", result.Limit)
+		fmt.Printf("%s: %d of %d requests left\n", account, result.Remaining, result.Limit)
 	}
 	// Output:
-	// free true 59 of 60
-	// acme true 599 of 600
-	// in-house true 5999 of 6000
-	// suspended false 0 of 0
+	// free: 59 of 60 requests left
+	// acme: 599 of 600 requests left
+	// in-house: 5999 of 6000 requests left
+	// suspended: 0 of 0 requests left
 }
 
 // A user has several limits. The result shows how much is left of each.
 func ExampleRule() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
-	limiter, err := ratelimit.NewRules(client, "mail", []ratelimit.Rule{
+	limiter, err := ratelimit.NewRules(rdb, "mail", []ratelimit.Rule{
 		{Name: "second", Limit: ratelimit.PerSecond(5), Algorithm: ratelimit.TokenBucket},
 		{Name: "minute", Limit: ratelimit.PerMinute(60), Algorithm: ratelimit.SlidingCounter}, // the default
 		{Name: "hour", Limit: ratelimit.PerHour(500), Algorithm: ratelimit.FixedWindow},
@@ -174,23 +161,23 @@ func ExampleRule() {
 		log.Fatal(err)
 	}
 	for _, rule := range result.Rules {
-		fmt.Println(rule.Name, rule.Remaining, "of", rule.Limit)
+		fmt.Printf("%d of %d left this %s\n", rule.Remaining, rule.Limit, rule.Name)
 	}
 	// Output:
-	// second 1 of 5
-	// minute 56 of 60
-	// hour 496 of 500
-	// day 1996 of 2000
-	// week 4996 of 5000
+	// 1 of 5 left this second
+	// 56 of 60 left this minute
+	// 496 of 500 left this hour
+	// 1996 of 2000 left this day
+	// 4996 of 5000 left this week
 }
 
 // Paying customers have a higher limit.
 func ExampleLimitFunc() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
 	paying := map[string]bool{"acme": true}
-	limiter, err := ratelimit.NewTokenBucket(client, "customer", ratelimit.PerMinute(10), &ratelimit.Options{
+	limiter, err := ratelimit.NewTokenBucket(rdb, "customer", ratelimit.PerMinute(10), &ratelimit.Options{
 		LimitFor: func(_ context.Context, customer string) (ratelimit.Limit, error) {
 			if paying[customer] {
 				return ratelimit.PerMinute(1000), nil
@@ -206,20 +193,41 @@ func ExampleLimitFunc() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(customer, result.Remaining)
+		fmt.Println(customer, "may send", result.Limit, "requests a minute")
 	}
 	// Output:
-	// acme 999
-	// visitor 9
+	// acme may send 1000 requests a minute
+	// visitor may send 10 requests a minute
+}
+
+// A customer uses up the free plan and upgrades.
+func ExampleLimiter_WithLimit() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+
+	limiter, err := ratelimit.NewTokenBucket(rdb, "api", ratelimit.PerHour(10), &ratelimit.Options{Namespace: "shop:"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := limiter.AllowN(ctx, "acme", 10); err != nil {
+		log.Fatal(err)
+	}
+	result, err := limiter.WithLimit(ratelimit.PerHour(1000)).Allow(ctx, "acme")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(result.Remaining, "requests left after the upgrade")
+	// Output: 989 requests left after the upgrade
 }
 
 // The tokens of a language model are charged when the call is over.
 func ExampleResult_SetCost() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
 
-	tokens, err := ratelimit.NewTokenBucket(client, "tokens", ratelimit.PerMinute(90_000), nil)
+	tokens, err := ratelimit.NewTokenBucket(rdb, "tokens", ratelimit.Limit{Events: 9000, Per: 30 * 24 * time.Hour}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -240,48 +248,35 @@ func ExampleResult_SetCost() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(now.Remaining)
-	// Output: 84500
-}
-
-func ExampleLimiter_Wait() {
-	client, stop := connect()
-	defer stop()
-
-	limiter, err := ratelimit.NewTokenBucket(client, "report", ratelimit.PerMinute(1), nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	for range 2 {
-		result, err := limiter.Wait(ctx, "user42")
-		fmt.Println(errors.Is(err, ratelimit.ErrLimited), result.RetryAfter)
-	}
-	// Output:
-	// false 0s
-	// true 1m0s
+	fmt.Println(now.Remaining, "tokens left")
+	// Output: 3500 tokens left
 }
 
 func ExampleLimiter_WaitN() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
-	uploads, err := ratelimit.NewTokenBucket(client, "upload", ratelimit.PerMinute(60), nil)
+	uploads, err := ratelimit.NewTokenBucket(rdb, "upload", ratelimit.PerSecond(100), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	result, err := uploads.WaitN(context.Background(), "user42", 50) // 50 megabytes
-	fmt.Println(result.Remaining, err)
-	// Output: 10 <nil>
+	for _, megabytes := range []int{100, 5} { // the second upload waits for up to 50 ms
+		if _, err := uploads.WaitN(context.Background(), "user42", megabytes); err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("uploading", megabytes, "MB")
+	}
+	// Output:
+	// uploading 100 MB
+	// uploading 5 MB
 }
 
 func ExampleLimiter_Reset() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
 
-	limiter, err := ratelimit.NewSlidingWindow(client, "password", ratelimit.PerHour(3), nil)
+	limiter, err := ratelimit.NewSlidingWindow(rdb, "password", ratelimit.PerHour(3), nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -295,184 +290,161 @@ func ExampleLimiter_Reset() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(result.Remaining)
-	// Output: 3
+	fmt.Println(result.Remaining, "attempts left")
+	// Output: 3 attempts left
 }
 
-// A login is limited by address and by account. A successful login does not count. The server is
-// behind a load balancer.
-func ExampleLimiter_Middleware() {
-	client, stop := connect()
-	defer stop()
+// Five failed logins in a minute lock an account out for a quarter of an hour.
+func ExampleOptions_blockFor() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
 
-	perAddress, err := ratelimit.NewSlidingWindow(client, "login-address", ratelimit.PerMinute(10), nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	perAccount, err := ratelimit.NewSlidingWindow(client, "login-account", ratelimit.PerHour(2), nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	account := func(r *http.Request) (string, error) {
-		name := strings.ToLower(r.FormValue("name"))
-		if name == "" {
-			return "", errors.New("no name")
-		}
-		return name, nil
-	}
-	login := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.FormValue("password") != "secret" {
-			http.Error(w, "wrong name or password", http.StatusUnauthorized)
-			return
-		}
-		byAddress, _ := perAddress.ResultFrom(r.Context())
-		byAccount, _ := perAccount.ResultFrom(r.Context())
-		if err := errors.Join(byAddress.Refund(r.Context()), byAccount.Refund(r.Context())); err != nil {
-			log.Print(err) // the login counts, which does little harm
-		}
-	})
-	loadBalancer := netip.MustParsePrefix("10.0.0.0/16")
-	handler := perAddress.Middleware(ratelimit.ClientIP(loadBalancer), nil)(perAccount.Middleware(account, nil)(login))
-
-	for _, password := range []string{"secret", "secret", "secret", "guess", "guess", "guess"} {
-		r := httptest.NewRequest(http.MethodPost, "/login?name=alice&password="+password, nil)
-		r.RemoteAddr = "10.0.0.1:4711"
-		r.Header.Set("X-Forwarded-For", "203.0.113.7")
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, r)
-		fmt.Printf("%s %d %q\n", password, w.Code, w.Header().Get("Retry-After"))
-	}
-	// Output:
-	// secret 200 ""
-	// secret 200 ""
-	// secret 200 ""
-	// guess 401 ""
-	// guess 401 ""
-	// guess 429 "3600"
-}
-
-// A search costs as much as ten other requests, and health checks are free. While Redis is
-// unavailable, every request is allowed.
-func ExampleMiddlewareOptions() {
-	client, stop := connect()
-	defer stop()
-
-	limiter, err := ratelimit.NewTokenBucket(client, "shop", ratelimit.PerMinute(15), &ratelimit.Options{
-		OnFailure: ratelimit.FailOpen,
+	checkPassword := func(_, password string) bool { return password == "secret" }
+	logins, err := ratelimit.NewSlidingWindow(rdb, "login", ratelimit.PerMinute(5), &ratelimit.Options{
+		BlockFor: 15 * time.Minute,
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	limited := limiter.Middleware(ratelimit.ClientIP(), &ratelimit.MiddlewareOptions{
-		Cost: func(r *http.Request) int {
-			if r.URL.Path == "/search" {
-				return 10
-			}
-			return 1
-		},
-		Skip: func(r *http.Request) bool { return r.URL.Path == "/health" },
-	})
-	handler := limited(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-
-	for _, path := range []string{"/search", "/search", "/item", "/health"} {
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-		fmt.Println(path, w.Code)
+	login := func(account, password string) error {
+		attempt, err := logins.Allow(ctx, account)
+		if err != nil {
+			return err
+		}
+		if !attempt.Allowed {
+			return fmt.Errorf("locked out for %v", attempt.RetryAfter)
+		}
+		if !checkPassword(account, password) { // your own check
+			return errors.New("wrong password")
+		}
+		return logins.Reset(ctx, account) // forgets the attempts, and lifts a block that parallel logins caused
 	}
-	// Output:
-	// /search 200
-	// /search 429
-	// /item 200
-	// /health 200
+	for range 5 {
+		_ = login("alice", "guess")
+	}
+	fmt.Println(login("alice", "secret"))
+	// Output: locked out for 15m0s
 }
 
-// Two requests arrive while Redis is unavailable, and the limit is one. The last column reports
-// whether there was an error.
+func ExampleAllowAll() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+
+	users, err := ratelimit.NewSlidingCounter(rdb, "user", ratelimit.PerMinute(60), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	orgs, err := ratelimit.NewSlidingCounter(rdb, "org", ratelimit.PerMinute(600), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	result, err := ratelimit.AllowAll(ctx, users.For("alice"), orgs.For("acme"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(result.Remaining, "of", result.Limit, "requests left in the tighter limit")
+	// Output: 59 of 60 requests left in the tighter limit
+}
+
+// A message counts against its sender and each recipient.
+func ExampleTarget() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+
+	messages, err := ratelimit.NewSlidingWindow(rdb, "messages", ratelimit.PerHour(10), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	targets := []ratelimit.Target{messages.For("from alice")}
+	for _, recipient := range []string{"bob", "carol"} {
+		targets = append(targets, messages.WithLimit(ratelimit.PerHour(3)).For("to "+recipient))
+	}
+	result, err := ratelimit.AllowAll(ctx, targets...)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(result.Remaining, "more such messages fit")
+	// Output: 2 more such messages fit
+}
+
+// Two requests arrive while Redis is unavailable, and the limit is one.
 func ExampleFailurePolicy() {
-	client := redis.NewClient(&redis.Options{Addr: "localhost:1", ContextTimeoutEnabled: true, DialerRetries: 1})
-	defer client.Close()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	rdb.SetDown(true)
 
-	for _, policy := range []ratelimit.FailurePolicy{
-		ratelimit.FailWithError, ratelimit.FailOpen, ratelimit.FailClosed, ratelimit.FailLocal,
+	for _, policy := range []struct {
+		name  string
+		value ratelimit.FailurePolicy
+	}{
+		{"FailWithError", ratelimit.FailWithError},
+		{"FailOpen", ratelimit.FailOpen},
+		{"FailClosed", ratelimit.FailClosed},
+		{"FailLocal", ratelimit.FailLocal},
 	} {
-		limiter, err := ratelimit.NewSlidingCounter(client, "policy", ratelimit.PerHour(1), &ratelimit.Options{
+		limiter, err := ratelimit.NewTokenBucket(rdb, "api", ratelimit.PerHour(1), &ratelimit.Options{
 			Timeout:   50 * time.Millisecond,
-			OnFailure: policy,
+			OnFailure: policy.value,
 		})
 		if err != nil {
 			log.Fatal(err)
 		}
-		first, err := limiter.Allow(context.Background(), "user42")
-		second, _ := limiter.Allow(context.Background(), "user42")
-		fmt.Println(first.Allowed, second.Allowed, err != nil)
+		var outcomes []string
+		for range 2 {
+			switch result, err := limiter.Allow(context.Background(), "user42"); {
+			case err != nil:
+				outcomes = append(outcomes, "error")
+			case result.Allowed:
+				outcomes = append(outcomes, "allowed")
+			default:
+				outcomes = append(outcomes, "denied")
+			}
+		}
+		fmt.Println(policy.name+":", strings.Join(outcomes, ", "))
 	}
 	// Output:
-	// false false true
-	// true true false
-	// false false false
-	// true false false
+	// FailWithError: error, error
+	// FailOpen: allowed, allowed
+	// FailClosed: denied, denied
+	// FailLocal: allowed, denied
 }
 
-// Metrics show how fast Redis decides, and how often it is not asked.
+// An observer sees each decision and who made it, for logs or metrics.
 func ExampleOptions_observe() {
-	client, stop := connect()
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 
-	var slowest time.Duration
-	var fromRedis, fromMemory, withoutRedis int
-	limiter, err := ratelimit.NewSlidingWindow(client, "metrics", ratelimit.PerHour(1), &ratelimit.Options{
+	limiter, err := ratelimit.NewSlidingWindow(rdb, "api", ratelimit.PerHour(1), &ratelimit.Options{
 		DenyCache: 10_000,
-		Observe: func(_ context.Context, e ratelimit.Event) { // calls at the same time would need a mutex
+		OnFailure: ratelimit.FailOpen,
+		Observe: func(_ context.Context, e ratelimit.Event) {
+			fmt.Printf("%s %s: allowed is %t, ", e.Name, e.Key, e.Result.Allowed)
 			switch e.Result.Source {
 			case ratelimit.FromRedis:
-				fromRedis++
-				slowest = max(slowest, e.Took)
+				fmt.Println("says Redis")
 			case ratelimit.FromDenyCache:
-				fromMemory++
+				fmt.Println("says the deny cache")
 			case ratelimit.FromFailurePolicy:
-				withoutRedis++
+				fmt.Println("says the failure policy")
+				log.Printf("Redis failed after %v: %v", e.Took, e.Err)
 			}
 		},
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	for range 5 {
-		if _, err := limiter.Allow(context.Background(), "user42"); err != nil {
+	for _, user := range []string{"alice", "alice", "alice", "bob"} {
+		rdb.SetDown(user == "bob")
+		if _, err := limiter.Allow(context.Background(), user); err != nil {
 			log.Fatal(err)
 		}
 	}
-	fmt.Println(fromRedis, fromMemory, withoutRedis, slowest > 0)
-	// Output: 2 3 0 true
-}
-
-// While Redis is unavailable, each server counts by itself, and the log says why.
-func ExampleOptions() {
-	client := redis.NewClient(&redis.Options{Addr: "localhost:1", ContextTimeoutEnabled: true})
-	defer client.Close()
-
-	limiter, err := ratelimit.NewSlidingCounter(client, "api", ratelimit.PerMinute(2), &ratelimit.Options{
-		Timeout:   50 * time.Millisecond,
-		OnFailure: ratelimit.FailLocal,
-		DenyCache: 10_000,
-		Observe: func(_ context.Context, e ratelimit.Event) {
-			if e.Err != nil {
-				fmt.Println(e.Name, e.Key, "decided by", e.Result.Source)
-			}
-		},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	for range 3 {
-		result, err := limiter.Allow(context.Background(), "user42")
-		fmt.Println(result.Allowed, err)
-	}
 	// Output:
-	// api user42 decided by failure policy
-	// true <nil>
-	// api user42 decided by failure policy
-	// true <nil>
-	// api user42 decided by failure policy
-	// false <nil>
+	// api alice: allowed is true, says Redis
+	// api alice: allowed is false, says Redis
+	// api alice: allowed is false, says the deny cache
+	// api bob: allowed is true, says the failure policy
 }
