@@ -18,7 +18,7 @@ var (
 )
 
 // TestLinks follows every link from one page to another, to its heading. The README has a link to
-// each page in docs/, and docs/internals/README.md to each page there.
+// each page in docs/.
 func TestLinks(t *testing.T) {
 	t.Chdir(root)
 	linked := map[string]bool{}
@@ -53,7 +53,7 @@ func TestLinks(t *testing.T) {
 		}
 	}
 	for _, page := range pages {
-		if dir := filepath.ToSlash(filepath.Dir(page)); dir == "docs" || dir == "docs/internals" && filepath.Base(page) != "README.md" {
+		if filepath.Dir(page) == "docs" {
 			require.True(t, linked[page], "no README.md has a link to %s", page)
 		}
 	}

@@ -118,4 +118,7 @@ func TestEveryNameIsInAnExample(t *testing.T) {
 	}
 }
 
-var packages = map[string]string{"redispatterns": ".", "session": "session", "ratelimit": "ratelimit", "ranking": "ranking", "lock": "lock", "sharded": "ranking/sharded"}
+var packages = map[string]string{
+	"redispatterns": ".", "session": "session", "ratelimit": "ratelimit", "ranking": "ranking", "lock": "lock",
+	"sharded": "ranking/sharded", "memredis": "memredis",
+}
