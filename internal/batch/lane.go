@@ -18,6 +18,10 @@ const (
 	// maxBytes limits how many calls depend on one connection. It is also what miniredis reads before
 	// it replies, so a longer pipeline would deadlock on its unbuffered in-memory connection.
 	maxBytes = 4096
+
+	// usualTime is how long callers wait for a batch before they also watch their contexts. Watching a
+	// context costs a timer and several allocations per call, and this costs one timer per batch.
+	usualTime = 5 * time.Millisecond
 )
 
 // A lane collects commands that may share a round trip.
@@ -34,8 +38,9 @@ type lane struct {
 type batch struct {
 	cmds     []redis.Cmder
 	bytes    int
-	deadline time.Time // the latest of its callers
-	done     chan struct{}
+	deadline time.Time     // the latest of its callers
+	done     chan struct{} // closed when each command has its reply or an error
+	due      chan struct{} // closed after done, or after usualTime
 }
 
 // do sends cmds together with those of concurrent calls. If there are none, it calls alone.
@@ -79,7 +84,7 @@ func (l *lane) join(cmds []clone, bytes int, deadline time.Time) (b *batch, lead
 	defer l.mu.Unlock()
 	if leads = l.open == nil || l.open.bytes+bytes > maxBytes; leads {
 		expected := min(int(l.calls.Load()), maxBytes/bytes) * len(cmds)
-		l.open = &batch{cmds: make([]redis.Cmder, 0, expected), done: make(chan struct{})}
+		l.open = &batch{cmds: make([]redis.Cmder, 0, expected), done: make(chan struct{}), due: make(chan struct{})}
 	}
 	b = l.open
 	for i := range cmds {
@@ -102,15 +107,30 @@ func (l *lane) close(b *batch) {
 }
 
 func (b *batch) run(ctx context.Context, send redis.ProcessPipelineHook) {
-	defer close(b.done)
+	slow := time.AfterFunc(usualTime, func() { close(b.due) })
+	defer func() {
+		close(b.done)
+		if slow.Stop() {
+			close(b.due)
+		}
+	}()
 	ctx, cancel := context.WithDeadline(ctx, b.deadline)
 	defer cancel()
 	_ = send(ctx, b.cmds) // each command has its own error
 }
 
 // wait returns nil when b has ended. It gives up where go-redis would for a single command: with the
-// error of ctx while the call has not been sent, and afterwards only at the deadline.
+// error of ctx while the call has not been sent, and afterwards only at the deadline. It notices a
+// cancellation up to usualTime late.
 func (l *lane) wait(ctx context.Context, deadline time.Time, b *batch, c *call) error {
+	if time.Until(deadline) > 2*usualTime { // A nearer deadline must not be missed.
+		<-b.due
+	}
+	select {
+	case <-b.done:
+		return nil // Unlike the next select, this one does not call ctx.Done.
+	default:
+	}
 	select {
 	case <-b.done:
 		return nil

@@ -57,8 +57,8 @@ func RepeatUnexecuted[T any](
 func call[T any](
 	ctx context.Context, c *Client, key string, repeatable bool, attempt func(context.Context) (T, error),
 ) (T, error) {
-	limited, cancel := c.limit(ctx)
-	defer cancel()
+	limited, own := c.limit(ctx)
+	defer own.end()
 	var value T
 	var err error
 	if c.endsCalls {

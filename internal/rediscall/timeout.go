@@ -12,12 +12,14 @@ import (
 // errTimeLimit is the cause of a context that the timeout of a Client has ended.
 var errTimeLimit = errors.New("the call to Redis timed out")
 
-// limit returns ctx with a deadline that is no later than the client's timeout.
-func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+// limit returns ctx with a deadline that is no later than the client's timeout. The caller ends the
+// second result, which is nil if ctx has such a deadline already.
+func (c *Client) limit(ctx context.Context) (context.Context, *lazyDeadline) {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= c.timeout {
-		return ctx, func() {}
+		return ctx, nil
 	}
-	return context.WithTimeoutCause(ctx, c.timeout, errTimeLimit)
+	l := &lazyDeadline{parent: ctx, deadline: time.Now().Add(c.timeout)}
+	return l, l
 }
 
 // callerEnded reports whether a context returned by limit has ended because its parent has.
