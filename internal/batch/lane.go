@@ -39,8 +39,9 @@ type batch struct {
 	cmds     []redis.Cmder
 	bytes    int
 	deadline time.Time     // the latest of its callers
+	earliest time.Time     // the earliest deadline of its callers
 	done     chan struct{} // closed when each command has its reply or an error
-	due      chan struct{} // closed after done, or after usualTime
+	due      chan struct{} // closed after done, after usualTime or at the earliest deadline
 }
 
 // do sends cmds together with those of concurrent calls. If there are none, it calls alone.
@@ -84,7 +85,10 @@ func (l *lane) join(cmds []clone, bytes int, deadline time.Time) (b *batch, lead
 	defer l.mu.Unlock()
 	if leads = l.open == nil || l.open.bytes+bytes > maxBytes; leads {
 		expected := min(int(l.calls.Load()), maxBytes/bytes) * len(cmds)
-		l.open = &batch{cmds: make([]redis.Cmder, 0, expected), done: make(chan struct{}), due: make(chan struct{})}
+		l.open = &batch{
+			cmds: make([]redis.Cmder, 0, expected), earliest: deadline,
+			done: make(chan struct{}), due: make(chan struct{}),
+		}
 	}
 	b = l.open
 	for i := range cmds {
@@ -93,6 +97,9 @@ func (l *lane) join(cmds []clone, bytes int, deadline time.Time) (b *batch, lead
 	b.bytes += bytes
 	if deadline.After(b.deadline) {
 		b.deadline = deadline
+	}
+	if deadline.Before(b.earliest) {
+		b.earliest = deadline
 	}
 	return b, leads
 }
@@ -107,7 +114,7 @@ func (l *lane) close(b *batch) {
 }
 
 func (b *batch) run(ctx context.Context, send redis.ProcessPipelineHook) {
-	slow := time.AfterFunc(usualTime, func() { close(b.due) })
+	slow := time.AfterFunc(min(usualTime, time.Until(b.earliest)), func() { close(b.due) })
 	defer func() {
 		close(b.done)
 		if slow.Stop() {
@@ -123,9 +130,7 @@ func (b *batch) run(ctx context.Context, send redis.ProcessPipelineHook) {
 // error of ctx while the call has not been sent, and afterwards only at the deadline. It notices a
 // cancellation up to usualTime late.
 func (l *lane) wait(ctx context.Context, deadline time.Time, b *batch, c *call) error {
-	if time.Until(deadline) > 2*usualTime { // A nearer deadline must not be missed.
-		<-b.due
-	}
+	<-b.due
 	select {
 	case <-b.done:
 		return nil // Unlike the next select, this one does not call ctx.Done.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,7 @@ type Client struct {
 	endsCalls  bool // at the deadline of their context, but not when it is canceled
 	servers    topology.Servers
 	unfinished topology.PerServer[atomic.Int32] // number of abandoned calls that still run
+	pipelines  *sync.Pool                       // of empty redis.Pipeliners; nil if Redis.Pipelined must be called
 }
 
 // NewClient returns a Client whose calls take no longer than timeout.
@@ -33,7 +35,11 @@ func NewClient(c topology.Client, timeout time.Duration) (*Client, error) {
 	if v := reflect.ValueOf(c); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil, errors.New("the client is nil")
 	}
-	return &Client{Redis: c, timeout: timeout, endsCalls: topology.ObeysDeadlines(c), servers: topology.NewServers(c)}, nil
+	client := &Client{Redis: c, timeout: timeout, endsCalls: topology.ObeysDeadlines(c), servers: topology.NewServers(c)}
+	if newPipeline := topology.PipelineMaker(c); newPipeline != nil {
+		client.pipelines = &sync.Pool{New: func() any { return newPipeline() }}
+	}
+	return client, nil
 }
 
 // Server returns a name for the server that has a key. A server that hangs should only affect its own keys.

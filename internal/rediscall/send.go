@@ -31,12 +31,7 @@ func (c *Client) Pipelined(ctx context.Context, cmds ...redis.Cmder) error {
 	for _, cmd := range cmds {
 		cmd.SetErr(nil) // go-redis does not overwrite the error of an earlier attempt
 	}
-	_, err := c.Redis.Pipelined(ctx, func(p redis.Pipeliner) error {
-		first := cmds[0]
-		defer func() { cmds[0] = first }()
-		cmds[0] = noRetry{first}
-		return p.BatchProcess(ctx, cmds...) // which copies cmds, in one allocation
-	})
+	err := c.exec(ctx, cmds)
 	if err != nil && !stemsFrom(err, cmds) {
 		for _, cmd := range cmds { // a hook or a wrapper has failed the whole pipeline
 			cmd.SetErr(err)
@@ -58,6 +53,30 @@ func (c *Client) Pipelined(ctx context.Context, cmds ...redis.Cmder) error {
 	}
 	c.suspectFailover(first)
 	return first
+}
+
+// exec sends cmds in one pipeline. It reuses a Pipeliner where it can, because a new one costs four
+// of the thirty allocations of a session load.
+func (c *Client) exec(ctx context.Context, cmds []redis.Cmder) error {
+	if c.pipelines == nil {
+		_, err := c.Redis.Pipelined(ctx, func(p redis.Pipeliner) error { return enqueue(ctx, p, cmds) })
+		return err
+	}
+	p := c.pipelines.Get().(redis.Pipeliner)
+	if err := enqueue(ctx, p, cmds); err != nil {
+		return err
+	}
+	_, err := p.Exec(ctx) // Exec leaves p empty.
+	c.pipelines.Put(p)
+	return err
+}
+
+// enqueue adds cmds to p. One command that forbids retries does so for the whole pipeline.
+func enqueue(ctx context.Context, p redis.Pipeliner, cmds []redis.Cmder) error {
+	first := cmds[0]
+	defer func() { cmds[0] = first }()
+	cmds[0] = noRetry{first}
+	return p.BatchProcess(ctx, cmds...) // It copies cmds, in one allocation.
 }
 
 // stemsFrom reports whether err is the error of one of cmds. Hooks may have wrapped either.

@@ -100,3 +100,18 @@ func TestNilThatAHookWraps(t *testing.T) {
 	require.Equal(t, redis.Nil, missing.Err())
 	require.NoError(t, other.Err())
 }
+
+func TestReusedPipelineIsEmptyAndHasNewHooks(t *testing.T) {
+	t.Parallel()
+	s, ctx := redistest.Mini(t), t.Context()
+	redisClient := s.Client(t)
+	c := redistest.Must[*rediscall.Client](t)(rediscall.NewClient(redisClient, time.Minute))
+	require.Error(t, c.Pipelined(ctx, redis.NewIntCmd(ctx, "incr", "k"), redis.NewCmd(ctx, "unknown")))
+	trips := redistest.Count(redisClient)
+	for want := range int64(3) {
+		incr := redis.NewIntCmd(ctx, "incr", "k")
+		require.NoError(t, c.Pipelined(ctx, incr))
+		require.Equal(t, want+2, incr.Val())
+	}
+	require.Equal(t, []string{"incr", "incr", "incr"}, trips.Commands())
+}

@@ -61,6 +61,16 @@ func ReadsReplicas(c Client) bool {
 	return ok && cluster.Options().ReadOnly
 }
 
+// PipelineMaker returns the method Pipeline of c if c.Pipelined(ctx, fn) is known to be the same as
+// c.Pipeline().Pipelined(ctx, fn), and otherwise nil. This one probe is by type, because a wrapper
+// that embeds a client may override Pipelined alone.
+func PipelineMaker(c Client) func() redis.Pipeliner {
+	if c, ok := c.(*redis.Client); ok {
+		return c.Pipeline
+	}
+	return nil
+}
+
 // Reload makes a cluster client read the map of slots again, in the background. It does nothing for
 // other clients.
 func Reload(c Client) {
