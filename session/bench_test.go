@@ -41,7 +41,7 @@ func TestAllocations(t *testing.T) {
 		"indexed read":    {func(ctx context.Context) error { return second(byUser.Load(ctx, member.Token())) }, 53},
 		"change and save": {func(ctx context.Context) error { return changeAndSave(ctx, store, sess.Token()) }, 76},
 		"update":          {func(ctx context.Context) error { return sess.Update(ctx, increment) }, 80},
-		"request":         {func(ctx context.Context) error { serveQuietly(ctx, handler, cookie); return nil }, 60},
+		"request":         {func(ctx context.Context) error { serveQuietly(ctx, handler, cookie); return nil }, 59},
 		"start and end":   {func(ctx context.Context) error { return startAndEnd(ctx, store) }, 86},
 	} {
 		allocs := redistest.Allocs(t, func() error { return redistest.Fresh(tt.op) })

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 )
 
 // maxCookieAge is how long browsers keep a cookie at most.
@@ -115,7 +117,7 @@ func (o *ManagerOptions) cookie() (http.Cookie, error) {
 func (m *Manager[T]) Cookie(sess *Session[T]) *http.Cookie {
 	c := m.cookie
 	c.Value = sess.Token()
-	if c.Value != "" && sess.own.hash[fieldRemember] != "" {
+	if c.Value != "" && sess.own.hash[sessionfmt.FieldRemember] != "" {
 		c.MaxAge = int(math.Ceil(cookieAge(sess.own.record).Seconds()))
 	}
 	return &c
@@ -124,11 +126,11 @@ func (m *Manager[T]) Cookie(sess *Session[T]) *http.Cookie {
 // cookieAge returns how long browsers are to keep the cookie of a remembered session. Rotate sets the
 // cookie again, and must not carry it beyond a RememberLifetime that the application has chosen.
 func cookieAge(r record) time.Duration {
-	if r.lifetime >= maxCookieAge {
+	if r.Lifetime >= maxCookieAge {
 		return maxCookieAge
 	}
-	age := max(r.now().Sub(r.created), 0)
-	return max(r.lifetime-age, time.Second)
+	age := max(r.now().Sub(r.Created), 0)
+	return max(r.Lifetime-age, time.Second)
 }
 
 func (m *Manager[T]) setCookie(w http.ResponseWriter, sess *Session[T]) {

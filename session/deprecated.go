@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 )
 
 // ErrUnknown is the earlier name of ErrNoReply.
@@ -64,7 +66,7 @@ func (s *Store[T]) tryTouch(ctx context.Context, sess *Session[T]) error {
 //
 // Deprecated: Use [Store.Load], which checks the token.
 func (s *Store[T]) Touch(ctx context.Context, id string) error {
-	if !isID(id) {
+	if !sessionfmt.IsID(id) {
 		return wrap("touch", "", ErrNotFound)
 	}
 	return wrap("touch", s.db.key(id), s.touch(ctx, newSession(s, record{id: id})))
@@ -74,7 +76,7 @@ func (s *Store[T]) Touch(ctx context.Context, id string) error {
 //
 // Deprecated: Use [Store.ByID] and [Session.End].
 func (s *Store[T]) Destroy(ctx context.Context, id string) error {
-	if !isID(id) {
+	if !sessionfmt.IsID(id) {
 		return wrap("destroy", "", ErrNotFound)
 	}
 	r, err := s.db.read(ctx, id)
@@ -91,7 +93,7 @@ func (s *Store[T]) Destroy(ctx context.Context, id string) error {
 //
 // Deprecated: Use [Store.EndAll].
 func (s *Store[T]) DestroyAll(ctx context.Context, user string, except ...string) (int, error) {
-	if slices.ContainsFunc(except, func(id string) bool { return !isID(id) }) {
+	if slices.ContainsFunc(except, func(id string) bool { return !sessionfmt.IsID(id) }) {
 		return 0, wrap("destroy all", user, fmt.Errorf("%w: an exception is not the ID of a session", ErrNotFound))
 	}
 	n, err := s.endAll(ctx, user, except)

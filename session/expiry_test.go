@@ -100,6 +100,7 @@ func TestRenewalsWithAWrongClock(t *testing.T) {
 
 // Many users come back at the same time, for example after a notification. All remain logged in.
 func TestManyRenewalsAtOnce(t *testing.T) {
+	redistest.Slow(t)
 	// Not parallel: its goroutines would starve tests whose timeouts are real.
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		c := s.Client(t)

@@ -3,46 +3,22 @@ package session
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
-// Sessions of data format 1 are read in place, and become format 2 at their first renewal. Their
-// fieldTimes has only the time of creation, in milliseconds, and their index has another key.
-const (
-	format1End  = "_x" // the end of the lifetime in milliseconds; absent if there is none
-	format1Seen = "_s" // the last use in milliseconds; present once the lifetime bounds the TTL
-)
-
-func (r record) isFormat1() bool {
-	created := r.hash[fieldTimes]
-	return created != "" && !strings.Contains(created, " ")
-}
-
-// format1Times returns the times of a session. Its idle timeout was not stored, so it takes the reader's.
-func format1Times(hash map[string]string, idle time.Duration) times {
-	created := time.UnixMilli(number(hash[fieldTimes]))
-	// Until the lifetime bounds the TTL, sinceRenewal needs no exact time of renewal.
-	t := times{created: created, idle: idle, lifetime: longest, renewed: created}
-	if end, ok := hash[format1End]; ok {
-		t.lifetime = time.UnixMilli(number(end)).Sub(created)
-	}
-	if seen, ok := hash[format1Seen]; ok {
-		t.renewed = time.UnixMilli(number(seen))
-	}
-	return t
-}
+// This file serves sessions and indexes of data format 1, which package sessionfmt describes.
 
 // format1Fields returns the fields that a renewal makes obsolete.
 func (r record) format1Fields() []string {
 	if !r.isFormat1() {
 		return nil
 	}
-	return []string{format1End, format1Seen}
+	return []string{sessionfmt.Format1End, sessionfmt.Format1Seen}
 }
 
 // format1Now returns the time of the server that has a session. In format 2 it follows from the TTL.
@@ -54,7 +30,7 @@ func (d *db) format1Now(ctx context.Context, id string) (time.Time, error) {
 	})
 }
 
-func (d *db) format1IndexKey(user string) string { return d.prefix + "user:" + user }
+func (d *db) format1IndexKey(user string) string { return sessionfmt.Format1IndexKey(d.prefix, user) }
 
 // withFormat1Index sends cmds and old, a command for the index of format 1, in one round trip. Format 2
 // does not reserve that key. If it has another type or is forbidden, it is no index and counts as empty.
@@ -84,5 +60,5 @@ func (d *db) readIndexes(ctx context.Context, user string, also ...redis.Cmder) 
 		slices.Sort(ids)
 		ids = slices.Compact(ids)
 	}
-	return slices.DeleteFunc(ids, func(id string) bool { return !isID(id) }), nil
+	return slices.DeleteFunc(ids, func(id string) bool { return !sessionfmt.IsID(id) }), nil
 }

@@ -29,7 +29,7 @@ func (s *Store[T]) List(ctx context.Context, user string) ([]*Session[T], error)
 		return nil, wrap("list", user, err)
 	}
 	slices.SortFunc(found, func(a, b record) int {
-		return cmp.Or(a.created.Compare(b.created), cmp.Compare(a.id, b.id))
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.id, b.id))
 	})
 	var list []*Session[T]
 	for _, r := range found {
@@ -87,7 +87,7 @@ func (s *Store[T]) sessionsOf(ctx context.Context, user string) ([]record, error
 	if err != nil || len(ids) == 0 {
 		return nil, err
 	}
-	found, err := s.db.readAll(ctx, ids)
+	found, err := s.db.readAll(ctx, ids, failOnOtherTypes)
 	found = slices.DeleteFunc(found, func(r record) bool { return r.owner.user != user })
 	return found, err
 }

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 )
 
 // Redis may evict a user's index, and EndAll then misses sessions. So EndAll also writes a cutoff to
 // the user's revocation record. A renewal ends a session whose stamp, the time at which it got its
-// user, is not after the cutoff. Both follow the clock of the server that has the index.
+// user, is not after the cutoff. The stamp is part of the session's sessionfmt.Mark. Both times
+// follow the clock of the server that has the index.
 
 // EndAll ends all sessions of a user, except those with the given IDs. If Redis has evicted
 // the user's index, the sessions end at their next renewal instead of at once. For that,
@@ -27,7 +30,7 @@ func (s *Store[T]) EndAll(ctx context.Context, user string, except ...string) er
 // endAll returns how many sessions it has ended.
 func (s *Store[T]) endAll(ctx context.Context, user string, except []string) (int, error) {
 	for _, id := range except {
-		if !isID(id) {
+		if !sessionfmt.IsID(id) {
 			return 0, errors.New("an exception is not the ID of a session")
 		}
 	}
@@ -68,7 +71,7 @@ func (s *Store[T]) endThose(ctx context.Context, kind EventKind, user string, id
 
 // endRetagged ends those of the given sessions that have user under an earlier tag.
 func (s *Store[T]) endRetagged(ctx context.Context, user string, ids []string) (ended []string, err error) {
-	found, err := s.db.readAll(ctx, ids)
+	found, err := s.db.readAll(ctx, ids, failOnOtherTypes)
 	var targets []target
 	for _, r := range found {
 		if tag := s.schema.tagOf(r, user); tag != "" {

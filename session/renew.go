@@ -4,35 +4,26 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 )
 
-// maxRenewal is how often a session is renewed at least, if it is used. Otherwise LastSeen would be
+// A read is PTTL and HGETALL in one round trip. It writes nothing, unless the idle timeout is due for
+// renewal. If that renewal fails, the read has still succeeded, so users stay logged in while Redis
+// refuses writes.
+
+// maxRenewal is the longest time between two renewals of a session in use. Otherwise LastSeen would be
 // days old in a session with a long idle timeout.
 const maxRenewal = time.Hour
 
-// sinceRenewal returns how long ago the session was last renewed. It had its idle timeout left
-// then, or the rest of its lifetime.
-func (r record) sinceRenewal() time.Duration {
-	if r.left < 0 {
-		return r.idle // another program has removed the TTL
-	}
-	return min(r.idle, r.created.Add(r.lifetime).Sub(r.renewed)) - r.left
-}
-
-// now returns the time at which the session was read, by the clock of Redis.
-func (r record) now() time.Time { return r.renewed.Add(r.sinceRenewal()) }
-
 // isDue reports whether enough of the idle timeout has passed for a renewal.
 func (s *Store[T]) isDue(r record) bool {
-	interval := min(r.idle/10, maxRenewal)
-	if every := s.opts.TouchEvery; every != 0 && every < r.idle {
+	interval := min(r.Idle/10, maxRenewal)
+	if every := s.opts.TouchEvery; every != 0 && every < r.Idle {
 		interval = every
 	}
-	return r.sinceRenewal() >= interval || (r.left > r.idle && r.isFormat1())
+	return r.sinceRenewal() >= interval || (r.left > r.Idle && r.isFormat1())
 }
-
-// isUnsettled reports whether a renewal has yet to confirm the session's place in its user's index.
-func (r record) isUnsettled() bool { return r.owner.user != "" && r.owner.user != r.hash[fieldUser] }
 
 // renewLoaded renews a session that was just read, if that is due.
 func (s *Store[T]) renewLoaded(ctx context.Context, sess *Session[T], began time.Time) error {
@@ -76,7 +67,7 @@ func (s *Store[T]) touch(ctx context.Context, sess *Session[T]) error {
 // session does not outlive its entry, and a revoked session is never extended.
 func (s *Store[T]) renew(ctx context.Context, sess *Session[T], r record) error {
 	maxWait := 100 * time.Millisecond
-	if r.sinceRenewal() > r.idle/2 { // the next use may come too late for a renewal
+	if r.sinceRenewal() > r.Idle/2 { // the next use may come too late for a renewal
 		maxWait = time.Second
 	}
 	c := changes{delete: r.format1Fields()}
@@ -92,9 +83,9 @@ func (s *Store[T]) renew(ctx context.Context, sess *Session[T], r record) error 
 		return err
 	}
 	sess.LastSeen, sess.ExpiresAt = sent, sent.Add(left)
-	sess.own.left, sess.own.readAt, sess.own.renewed = left, sent, r.now()
-	if left < r.idle { // the lifetime bounds the TTL, so sinceRenewal needs the exact time
-		sess.own.renewed = r.created.Add(r.lifetime - left)
+	sess.own.left, sess.own.readAt, sess.own.Renewed = left, sent, r.now()
+	if left < r.Idle { // the lifetime bounds the TTL, so sinceRenewal needs the exact time
+		sess.own.Renewed = r.Created.Add(r.Lifetime - left)
 	}
 	return nil
 }
@@ -121,10 +112,10 @@ func (s *Store[T]) reenter(ctx context.Context, r record, maxWait time.Duration)
 		}
 	}
 	if r.isUnsettled() {
-		set = append(set, fieldUser, user)
+		set = append(set, sessionfmt.FieldUser, user)
 	}
 	if !r.owner.stamped && !r.owner.misread && s.schema.user != nil {
-		set = append(set, fieldMark, s.schema.mark(user, min(since, e.stamp())))
+		set = append(set, sessionfmt.FieldMark, s.schema.mark(user, min(since, e.stamp())))
 	}
 	return set, nil
 }

@@ -7,24 +7,17 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
-	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
 // This file has the commands for a user's index and revocation record. The two share a hash slot, so
 // one round trip reaches both. Each command still has one key: Redis refuses a script with a missing
 // second key while its slot migrates.
 
-const (
-	indexName = "~user:" // no session has this name, because IDs have no ~
-	fieldAll  = "all"    // the cutoff in a revocation record
-)
+func (d *db) indexKey(user string) string { return sessionfmt.IndexKey(d.prefix, user) }
 
-func (d *db) indexKey(user string) string { return d.prefix + indexName + user }
-
-func (d *db) revocationKey(user string) string {
-	return rediskey.Companion(d.prefix, "revoked", indexName+user)
-}
+func (d *db) revocationKey(user string) string { return sessionfmt.RevocationKey(d.prefix, user) }
 
 // cutoffs are what a revocation record says about a session, in microseconds. Without one they are 0.
 type cutoffs struct {
@@ -33,7 +26,7 @@ type cutoffs struct {
 }
 
 func (d *db) cutoffsCommand(ctx context.Context, user, id string) *redis.SliceCmd {
-	return redis.NewSliceCmd(ctx, "hmget", d.revocationKey(user), fieldAll, id)
+	return redis.NewSliceCmd(ctx, "hmget", d.revocationKey(user), sessionfmt.FieldAll, id)
 }
 
 func parseCutoffs(cmd *redis.SliceCmd) (c cutoffs) {
@@ -42,10 +35,10 @@ func parseCutoffs(cmd *redis.SliceCmd) (c cutoffs) {
 		return c
 	}
 	if all, ok := reply[0].(string); ok {
-		c = cutoffs{number(all), number(all)}
+		c = cutoffs{sessionfmt.Number(all), sessionfmt.Number(all)}
 	}
 	if own, ok := reply[1].(string); ok {
-		c.own = number(own)
+		c.own = sessionfmt.Number(own)
 	}
 	return c
 }
@@ -92,7 +85,7 @@ func (d *db) reenter(ctx context.Context, r record, maxWait time.Duration) (entr
 // countAll, the count includes sessions of format 1.
 func (d *db) sendEntry(ctx context.Context, user string, r record, countAll bool) (e entry, err error) {
 	e.sent = time.Now()
-	keep := 2*r.idle + time.Minute
+	keep := 2*r.Idle + time.Minute
 	entered := redis.NewIntSliceCmd(ctx, "eval", enterSource, 1, d.indexKey(user), r.id, keep.Milliseconds())
 	revoked := d.cutoffsCommand(ctx, user, r.id)
 	cmds, ownerRevoked := []redis.Cmder{entered, revoked}, revoked
@@ -142,7 +135,7 @@ func (d *db) entriesAndCutoff(ctx context.Context, user string) (ids []string, c
 		cutoff int64
 	}
 	r, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (reply, error) {
-		now, revoked := eval(ctx, nowSource, d.indexKey(user)), d.cutoffsCommand(ctx, user, fieldAll)
+		now, revoked := eval(ctx, nowSource, d.indexKey(user)), d.cutoffsCommand(ctx, user, sessionfmt.FieldAll)
 		ids, err := d.readIndexes(ctx, user, now, revoked)
 		return reply{ids, parseCutoffs(revoked).next(now.Val())}, err
 	})
@@ -177,7 +170,8 @@ func (d *db) end(ctx context.Context, user string, targets []target, rev *revoca
 			cmds[i] = eval(ctx, endSource, d.key(t.id), t.tag, rediscall.Secret(user))
 		}
 		if rev != nil {
-			// By then each session has been renewed or has expired, even a remembered one.
+			// By then each session has been renewed or has expired, even a remembered one. Another Store
+			// may have created it, so Options.RememberLifetime does not shorten this.
 			keep := max(maxCookieAge, d.idle) + time.Minute
 			args := appendStrings([]any{rev.cutoff, keep.Milliseconds()}, rev.except)
 			cmds = append(cmds, eval(ctx, revokeSource, d.revocationKey(user), args...))

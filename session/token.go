@@ -6,38 +6,22 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"strings"
+
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 )
 
-// A token is ID.secret, both in base32. The ID has 100 random bits, which tell sessions apart, and
-// the secret 130, too many to guess.
-const (
-	idLen     = 20
-	secretLen = 26
-)
+// A token is ID.secret, both in base32. The ID names the key and may be logged. The secret has 130
+// random bits, too many to guess, and Redis stores only its hash.
+const secretLen = 26
 
-func newID() string { return rand.Text()[:idLen] }
+func newID() string { return rand.Text()[:sessionfmt.IDLen] }
 
 func newSecret() string { return rand.Text() }
 
 // splitToken returns the parts of a token. It accepts only what Start can have made.
 func splitToken(token string) (id, secret string, ok bool) {
 	id, secret, ok = strings.Cut(token, ".")
-	return id, secret, ok && isRandomText(id, idLen) && isRandomText(secret, secretLen)
-}
-
-func isID(s string) bool { return isRandomText(s, idLen) }
-
-// isRandomText reports whether s consists of n letters and digits that rand.Text uses.
-func isRandomText(s string, n int) bool {
-	if len(s) != n {
-		return false
-	}
-	for _, c := range []byte(s) {
-		if !('A' <= c && c <= 'Z' || '2' <= c && c <= '7') {
-			return false
-		}
-	}
-	return true
+	return id, secret, ok && sessionfmt.IsID(id) && sessionfmt.IsRandomText(secret, secretLen)
 }
 
 // hashSecret returns the SHA-256 of a secret in 43 letters, which Redis stores. With more than 64,

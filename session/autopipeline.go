@@ -10,22 +10,22 @@ import (
 	"github.com/redispatterns/redispatterns"
 )
 
-// A merging client lets an AutoPipeliner merge the commands of different calls only if many calls are
+// An autoPipelined client lets an AutoPipeliner merge commands of different calls only if many calls are
 // under way. With 128 callers this makes reads about twice as fast, because an AutoPipeliner sends
 // each pipeline by itself. A single caller would wait for others in vain, so it uses a pipeline.
-type merging struct {
+type autoPipelined struct {
 	redispatterns.Client
 	calls atomic.Int32 // under way
 }
 
 const fewCalls = 8
 
-func (m *merging) Process(ctx context.Context, cmd redis.Cmder) error {
+func (m *autoPipelined) Process(ctx context.Context, cmd redis.Cmder) error {
 	_, err := m.Pipelined(ctx, func(p redis.Pipeliner) error { return p.Process(ctx, cmd) })
 	return err
 }
 
-func (m *merging) Pipelined(ctx context.Context, fn func(redis.Pipeliner) error) ([]redis.Cmder, error) {
+func (m *autoPipelined) Pipelined(ctx context.Context, fn func(redis.Pipeliner) error) ([]redis.Cmder, error) {
 	defer m.calls.Add(-1)
 	if m.calls.Add(1) <= fewCalls {
 		return m.Client.Pipelined(ctx, fn)
@@ -51,7 +51,7 @@ func (m *merging) Pipelined(ctx context.Context, fn func(redis.Pipeliner) error)
 
 // wait sends a command and waits for the reply, for which an asynchronous AutoPipeliner does not
 // wait.
-func (m *merging) wait(ctx context.Context, cmd redis.Cmder) {
+func (m *autoPipelined) wait(ctx context.Context, cmd redis.Cmder) {
 	_ = m.Client.Process(ctx, once{cmd})
 	_ = cmd.Err()
 }
