@@ -32,15 +32,6 @@ type format1Board struct {
 	Rows                 []ranking.Entry
 }
 
-func format1Source(t *testing.T) string {
-	t.Helper()
-	source := os.Getenv("REDISPATTERNS_FORMAT1")
-	if source == "" {
-		t.Skip("the source of release 0054270 is missing: run .ci/compat")
-	}
-	return source
-}
-
 // output runs a program in the root of the module. The program must succeed.
 func output(t *testing.T, program binary, args ...string) string {
 	t.Helper()
@@ -51,9 +42,10 @@ func output(t *testing.T, program binary, args ...string) string {
 	return string(stdout)
 }
 
-// Release 0054270 writes, the command converts, and the working tree continues under the frozen ACLs.
+// Release 0.1 writes, the command converts, and the working tree continues under the frozen ACLs.
 func TestFormat1Data(t *testing.T) {
-	source := format1Source(t)
+	t.Parallel()
+	source := format1.source(t)
 	require.NoError(t, os.RemoveAll(filepath.Join(source, "format1")))
 	require.NoError(t, os.CopyFS(filepath.Join(source, "format1"), os.DirFS("testdata/format1")))
 	writer, command := buildPackage(t, source, "./format1"), buildPackage(t, root, "./cmd/redispatterns")
@@ -63,7 +55,7 @@ func TestFormat1Data(t *testing.T) {
 		t.Run(fmt.Sprint("masters=", len(addrs)), func(t *testing.T) {
 			for _, addr := range addrs {
 				admin := redis.NewClient(&redis.Options{Addr: addr})
-				addUsers(t, admin, len(addrs) > 1)
+				releases[0].addUsers(t, admin, len(addrs) > 1)
 				require.NoError(t, admin.Close())
 			}
 			as := func(user string) redis.UniversalClient {
@@ -92,9 +84,10 @@ func TestFormat1Data(t *testing.T) {
 	}
 }
 
-// The session examples of 0054270, and its example server, run unchanged against the working tree.
+// The session examples of release 0.1, and its example server, run unchanged against the working tree.
 func TestFormat1SessionExamples(t *testing.T) {
-	source, dir := format1Source(t), t.TempDir()
+	t.Parallel()
+	source, dir := format1.source(t), t.TempDir()
 	setup := filepath.Join(dir, "setup_test.go")
 	require.NoError(t, os.WriteFile(setup, []byte("package session_test\nfunc init() { addr = exampleServer() }\n"), 0o600))
 

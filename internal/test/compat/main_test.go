@@ -1,7 +1,7 @@
-// Package compat checks that the programs, stored data and ACLs of the last release keep working.
-// It builds ./program against that release and against the working tree, and lets them take turns
-// on one Redis. It also upgrades the data of format 1. The tests need the source of the releases,
-// and are skipped unless .ci/compat runs them.
+// Package compat checks that the programs, stored data, ACLs and flags of earlier releases keep
+// working. It builds ./program against each release and against the working tree, and lets them take
+// turns on one Redis. It also upgrades the data of format 1. The tests need the source of the
+// releases, and are skipped unless .ci/compat runs them.
 package compat_test
 
 import (
@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,37 +26,77 @@ const root = "../../.."
 
 func TestMain(m *testing.M) { redistest.Main(m) }
 
+// A release is an earlier version of the library. Its ACL is in testdata.
+type release struct {
+	version string
+	tags    string // leave out the parts of ./program that it cannot compile
+	// keys has a pattern for each kind of key that the release added and that outlasts a call. The
+	// program must leave one of each.
+	keys []string
+}
+
+var (
+	releases = []release{
+		{version: "0.2", tags: "release02", keys: []string{
+			"session:~user:*", "ranking:~scores:*", "ranking:~numbers:*", "ranking:~once:*", "ranking:~windowsonce:*",
+			"ranking:~hourly:*", "ranking:~daily:*", "ranking:~weekly:*", "ranking:~monthly:*", "ranking:~shard:*",
+			"lock:~holders:*", "lock:~fence:*", "lock:~once:*",
+		}},
+		{version: "0.3", keys: []string{
+			"session:~revoked:*", "shop:ratelimit:*", "ratelimit:*@31T090000*", "ratelimit:*:~bucket*", "ratelimit:*:~counter*",
+			"ratelimit:*:~log*", "ratelimit:*:~rules*", "ratelimit:*:~reserved:*", "ratelimit:*:~block:*",
+			"ranking:~epoch:*", "ranking:~dailyepoch:*", "ranking:~once:*:stamp", "ranking:~windows:*", "ranking:~staged:*",
+			"ranking:~version:*", "ranking:~shards:*", "ranking:~weekly:*:????-??-??", "ranking:~scores:{plain:*",
+			"lock:~label:*", "lock:~result:*", "~fence:{plain:*", "~fence::*", "~holders:*",
+		}},
+	}
+	lastRelease = releases[len(releases)-1]
+	// format1 is covered by the upgrade command, not by the promises.
+	format1 = release{version: "0.1"}
+)
+
+// source returns the folder into which .ci/compat has unpacked the release.
+func (r release) source(t *testing.T) string {
+	t.Helper()
+	dir := os.Getenv("REDISPATTERNS_RELEASES")
+	if dir == "" {
+		t.Skip("the source of the earlier releases is missing: run .ci/compat")
+	}
+	return filepath.Join(dir, r.version)
+}
+
 // A binary is the path of a program, built against one version of the library.
 type binary string
 
-// build compiles ./program in a copy of the module.
-func build(t *testing.T, module string, flags ...string) binary {
-	t.Helper()
-	return buildPackage(t, module, "./internal/test/compat/program", flags...)
-}
+// builds has a function for each build, so that tests share their binaries.
+var builds sync.Map
 
-// buildPackage compiles a main package of a module.
+// buildPackage compiles a main package of a module, once.
 func buildPackage(t *testing.T, module, pkg string, flags ...string) binary {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "program")
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{pkg})...)
-	cmd.Dir = module
-	output, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", output)
-	return binary(path)
+	dir := filepath.Dir(lastRelease.source(t)) // it outlasts the test, and .ci/compat deletes it
+	once, _ := builds.LoadOrStore(fmt.Sprint(module, pkg, flags), sync.OnceValues(func() (binary, error) {
+		path := filepath.Join(dir, "program-"+redistest.ID())
+		cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", path}, flags, []string{pkg})...)
+		cmd.Dir = module
+		if output, err := cmd.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%w\n%s", err, output)
+		}
+		return binary(path), nil
+	}))
+	return redistest.Must[binary](t)(once.(func() (binary, error))())
 }
 
-// buildRelease compiles ./program against the last release.
-func buildRelease(t *testing.T) binary {
+// build compiles the release's part of ./program against the working tree.
+func (r release) build(t *testing.T, flags ...string) binary {
 	t.Helper()
-	release := os.Getenv("REDISPATTERNS_RELEASE")
-	if release == "" {
-		t.Skip("the source of the last release is missing: run .ci/compat")
-	}
-	target := filepath.Join(release, "internal/test/compat/program")
-	require.NoError(t, os.RemoveAll(target))
-	require.NoError(t, os.CopyFS(target, os.DirFS("program")))
-	return build(t, release)
+	return buildPackage(t, root, "./internal/test/compat/program", append(flags, "-tags="+r.tags)...)
+}
+
+// buildOld compiles the same against the release. .ci/compat has copied ./program there.
+func (r release) buildOld(t *testing.T) binary {
+	t.Helper()
+	return buildPackage(t, r.source(t), "./internal/test/compat/program", "-tags="+r.tags)
 }
 
 // A deployment is a Redis, and the way in which programs connect to it.
@@ -64,8 +105,8 @@ type deployment struct {
 	cluster, acl bool
 }
 
-// deploy starts a Redis that has the users of testdata/acl.txt.
-func deploy(t *testing.T, cluster bool) deployment {
+// deploy starts a Redis that has the users that the release documents.
+func (r release) deploy(t *testing.T, cluster bool) deployment {
 	t.Helper()
 	var addr string
 	if cluster {
@@ -76,15 +117,15 @@ func deploy(t *testing.T, cluster bool) deployment {
 	}
 	admin := redis.NewClient(&redis.Options{Addr: addr})
 	t.Cleanup(func() { _ = admin.Close() })
-	addUsers(t, admin, cluster)
+	r.addUsers(t, admin, cluster)
 	return deployment{admin: admin, cluster: cluster}
 }
 
-// addUsers creates the users of testdata/acl.txt on one server. Their passwords are their names.
-func addUsers(t *testing.T, admin *redis.Client, cluster bool) {
+// addUsers creates the release's users on one server. Their passwords are their names.
+func (r release) addUsers(t *testing.T, admin *redis.Client, cluster bool) {
 	t.Helper()
 	rules := map[string][]string{}
-	for line := range strings.Lines(string(redistest.Must[[]byte](t)(os.ReadFile("testdata/acl.txt")))) {
+	for line := range strings.Lines(string(redistest.Must[[]byte](t)(os.ReadFile("testdata/acl-" + r.version + ".txt")))) {
 		words := strings.Fields(line)
 		rules[words[0]] = words[1:]
 	}

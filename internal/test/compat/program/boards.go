@@ -81,7 +81,7 @@ func large(client redis.UniversalClient) {
 	source := must(ranking.New(client, "{large}source", nil))
 	target := must(ranking.New(client, "{large}target", &ranking.Options{Ties: ranking.Dense}))
 	scores := map[string]float64{}
-	for i := range 3000 {
+	for i := range 3000 { // the source grows with each step, until it is merged in chunks
 		scores[fmt.Sprint(own("p"), "-", i)] = float64(i / 2 * (*step + 1))
 	}
 	say("large", must(target.Count(ctx)), must(target.GetMany(ctx, "p0-7")), must(target.Increment(ctx, "p0-7", 0.5)))

@@ -1,15 +1,20 @@
-// Program is a user of the last release: it compiles against that release and against the working
-// tree, and must not use a newer name. Each run is one step, which reads every kind of data that
-// the steps before have left, continues it, and prints what it saw. The output has no times and no
-// random values, so it is the same whichever version runs a step.
+// Program is a user of an earlier release: it compiles against that release and against the working
+// tree. Each run is one step, which reads every kind of data that the steps before have left,
+// continues it, and prints what it saw. The output has no times and no random values, so it is the
+// same whichever version runs a step.
+//
+// The files named *_03.go use what release 0.3 added, and the build tag release02 leaves them out.
+// The other files must not use a name that is newer than 0.2.
 package main
 
 import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -27,6 +32,9 @@ var (
 	rivals  = flag.Int("rivals", 0, "instead of a step, contend for a lock among this many processes")
 
 	ctx = context.Background()
+
+	// additions has the parts of a step that need a newer release than 0.2, by the user that runs them.
+	additions = map[string][]func(redis.UniversalClient){}
 )
 
 func main() {
@@ -39,6 +47,12 @@ func main() {
 	limits(connect("limits"))
 	boards(connect("boards"))
 	locks(connect("locks"))
+	for _, user := range slices.Sorted(maps.Keys(additions)) {
+		client := connect(user)
+		for _, add := range additions[user] {
+			add(client)
+		}
+	}
 }
 
 func connect(user string) redis.UniversalClient {
@@ -63,6 +77,15 @@ func own(name string) string { return fmt.Sprint(name, *step) }
 
 // previous returns what own returned in the step before.
 func previous(name string) string { return fmt.Sprint(name, *step-1) }
+
+// await waits for work in the background.
+func await(what string, done func() bool) {
+	for deadline := time.Now().Add(patient / 2); !done(); time.Sleep(2 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			panic("still waiting for " + what)
+		}
+	}
+}
 
 func check(err error) {
 	if err != nil {

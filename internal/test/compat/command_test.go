@@ -1,0 +1,55 @@
+package compat_test
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+)
+
+var (
+	listedCommand = regexp.MustCompile(`(?m)^  ([a-z]+) `)
+	// A flag that takes a value is listed with a name for the value.
+	listedFlag = regexp.MustCompile(`(?m)^  (-[a-z-]+)( \S+)?$`)
+)
+
+// Scripts call the command, so its subcommands and flags are API. A flag that is followed by -h is
+// parsed and nothing is run.
+func TestCommandKeepsItsFlags(t *testing.T) {
+	t.Parallel()
+	old, current := buildPackage(t, lastRelease.source(t), "./cmd/redispatterns"), buildPackage(t, root, "./cmd/redispatterns")
+	_, server := redistest.Own(t)
+	run := func(b binary, args ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), string(b), args...)
+		cmd.Env = append(os.Environ(), "REDIS_URL="+server.Addr) // in case a flag takes -h as its value
+		text, err := cmd.CombinedOutput()
+		return string(text), err
+	}
+	help := func(b binary, args ...string) string {
+		text, err := run(b, append(args, "-h")...)
+		assert.NoError(t, err, "%v: %s", args, text)
+		return text
+	}
+
+	var checked []string
+	for _, listed := range listedCommand.FindAllStringSubmatch(help(old), -1) {
+		command := listed[1]
+		usage := help(current, command)
+		for _, flag := range listedFlag.FindAllStringSubmatch(help(old, command), -1) {
+			arg := flag[1]
+			if flag[2] != "" {
+				arg += "=value"
+			}
+			assert.Equal(t, usage, help(current, command, arg), "%s %s", command, arg)
+			checked = append(checked, command+" "+arg)
+		}
+		_, err := run(current, command, "-planted", "-h")
+		require.Error(t, err, "the test would not notice a missing flag")
+	}
+	require.Subset(t, checked, []string{"check -url=value", "upgrade -apply", "upgrade -boards=value"}, "the help was not understood")
+}
