@@ -66,7 +66,8 @@ func (r format1Report) continueCookie(t *testing.T, client redis.UniversalClient
 	manager.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		require.Equal(t, account{"bob", 3}, redistest.Must[*session.Session[account]](t)(manager.Rotate(w, r)).Data)
 	})).ServeHTTP(w, request)
-	require.GreaterOrEqual(t, w.Result().Cookies()[0].MaxAge, 10*3600, "the cookie lasts as long as the session")
+	// The session began with 10 hours, and has aged while the command ran.
+	require.Greater(t, w.Result().Cookies()[0].MaxAge, 9*3600, "the cookie lasts as long as the session")
 }
 
 func continueLimits(t *testing.T, client redis.UniversalClient) {
