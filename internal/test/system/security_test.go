@@ -30,7 +30,7 @@ import (
 
 var testNames = regexp.MustCompile("`((?:Test|Fuzz)[A-Z]\\w*)`")
 
-// TestThreatsPage checks that the tests in docs/internals/threats.md exist.
+// TestThreatsPage checks that the tests in docs/security.md exist.
 func TestThreatsPage(t *testing.T) {
 	t.Parallel()
 	var tests strings.Builder
@@ -42,12 +42,10 @@ func TestThreatsPage(t *testing.T) {
 		}
 		return err
 	}))
-	text, err := os.ReadFile("../../../docs/internals/threats.md")
-	require.NoError(t, err)
-	names := testNames.FindAllStringSubmatch(string(text), -1)
+	names := testNames.FindAllStringSubmatch(readPage(t, "security.md"), -1)
 	require.NotEmpty(t, names)
 	for _, name := range names {
-		require.Contains(t, tests.String(), "\nfunc "+name[1]+"(", "docs/internals/threats.md names it")
+		require.True(t, strings.Contains(tests.String(), "\nfunc "+name[1]+"("), "docs/security.md names %s, which does not exist", name[1])
 	}
 }
 
