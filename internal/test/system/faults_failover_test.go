@@ -140,7 +140,7 @@ var sentinelStale = fault{
 				c.work(c.take(limiters))
 				c.remaining(limiters, 2)
 				c.heal()
-				c.recovers(c.peek(limiters))
+				c.recovers(c.reset(limiters))
 				c.remaining(limiters, 4)
 			},
 		},

@@ -115,6 +115,20 @@ failures.
   rejects smaller ones is safe.
 - **A failover can lose acknowledged writes.** Replication is asynchronous.
 
+## A short outage stays short
+
+These rules hold when Redis stalls, refuses connections, or replies READONLY or LOADING.
+
+- **Waiting callers keep their place.** Callers queued in 'Limiter.Wait' outlive an outage of up to
+  10 seconds, and then continue at the pace of the limit.
+- **Finished work is recorded.** 'Once' keeps trying until shortly before its lease ends, or for 5
+  seconds once its context is done. If it fails, the work can run again.
+- **A timeout leaves nothing held.** If Redis executes an acquisition whose caller has given up, the
+  lock or permit is released in the background.
+- **A minority of servers does not stop 'Majority'.** It can pause once, for about a second.
+- **Background failures are logged.** A failed renewal, release or clean-up that no caller sees is
+  logged, with throttling, whether or not there is an observer.
+
 ## Each failure
 
 DETAILS
@@ -124,7 +138,8 @@ DETAILS
 A limiter notices within a second that a server does not reply, and opens its circuit breaker.
 From then on, 'OnFailure' decides within 100 µs, without a request to this server. Keys on other
 servers of a cluster are not affected. The limiter probes the server in the background, and uses it
-again within three seconds after it has recovered.
+again within three seconds after it has recovered. After READONLY or NOREPLICAS the breaker opens
+only for writes, so 'Peek' and existing blocks still work.
 
 | Failure | Affected keys | The error contains |
 |---|---|---|

@@ -69,7 +69,7 @@ func (r rejection) limits(c *check) {
 	r.strike(c, all, errDenied)
 	c.policies(open, closed)
 	c.heal()
-	c.recovers(c.peek(limiters)) // a probe must notice that Redis accepts commands
+	c.recovers(c.reset(limiters)) // a write, because Peek works while the breaker is open for writes
 	c.remaining(limiters, 4)
 	r.work(c, all)
 }

@@ -95,7 +95,7 @@ var restart = fault{
 				c.policies(open, closed)
 				require.Equal(c, http.StatusServiceUnavailable, c.limitedStatus(limiters["token bucket"]))
 				c.heal()
-				c.recovers(c.peek(limiters)) // a probe must notice that Redis is back
+				c.recovers(c.reset(limiters)) // a probe must notice that Redis is back
 				c.remaining(limiters, 5)
 			},
 		},
