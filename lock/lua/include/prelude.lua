@@ -100,7 +100,7 @@ end
 
 -- serve hands the lock to the first waiters, as long as it admits them. Each script that may have made
 -- room calls it last. It tells their processes, except for the tokens that the caller learns of by the
--- reply. If waiters remain, it returns for how many milliseconds the first of them still counts as alive.
+-- reply. If it stops at a waiter that must wait, it returns for how many milliseconds that one still counts as alive.
 local function serve(replied)
   while true do
     local token = redis.pcall('ZRANGE', queue, '0', '0')[1]
@@ -115,6 +115,7 @@ local function serve(replied)
     end
     redis.call('ZREM', queue, token)
     redis.call('HDEL', waiters, token)
+    if lives and not shared() then return end -- an exclusive holder admits nobody else
   end
   if not value then redis.call('DEL', lock, holders) end
 end
