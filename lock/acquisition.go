@@ -238,9 +238,10 @@ func (a *acquisition) deadline() time.Time {
 	return a.validTo
 }
 
-func (a *acquisition) name() string  { return a.spec.name }
-func (a *acquisition) id() string    { return lockfmt.LeaseID(a.token()) }
-func (a *acquisition) token() string { return string(a.secret) }
+func (a *acquisition) locker() *Locker { return a.spec.locker }
+func (a *acquisition) name() string    { return a.spec.name }
+func (a *acquisition) id() string      { return lockfmt.LeaseID(a.token()) }
+func (a *acquisition) token() string   { return string(a.secret) }
 
 // blocks reports whether a caller that asks for s may have to wait for this acquisition. A reader does
 // if a writer waits between them. One that wants another permit of a semaphore may get that of

@@ -12,7 +12,8 @@ import (
 //
 // If the lock cannot be acquired, fn is not called and Do returns the error of acquire.
 // Otherwise it returns the error of fn. A failed release is not an error: the lock
-// expires. If the lock was lost, an error of fn also matches ErrLost.
+// expires. If the lock was lost, an error of fn also matches ErrLost. If fn returns nil
+// all the same, the loss is logged.
 func Do(ctx context.Context, acquire AcquireFunc, fn func(context.Context, *Lease) error) error {
 	if acquire == nil || fn == nil {
 		return errNil
@@ -27,9 +28,12 @@ func Do(ctx context.Context, acquire AcquireFunc, fn func(context.Context, *Leas
 // during calls fn and releases the lease.
 func (l *Lease) during(ctx context.Context, fn func(context.Context, *Lease) error) (err error) {
 	defer func() {
-		lost := errors.Is(l.Release(ctx), ErrLost)
-		if err != nil && lost && !errors.Is(err, ErrLost) {
+		switch ended := l.Release(ctx); {
+		case !errors.Is(ended, ErrLost) || errors.Is(err, ErrLost):
+		case err != nil:
 			err = fmt.Errorf("%w: %w", ErrLost, err)
+		case !l.isZero():
+			l.impl.locker().warn(ctx, "lock: the lock was lost before the work ended", ended)
 		}
 	}()
 	return fn(l.Context(ctx), l)

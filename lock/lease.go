@@ -24,6 +24,7 @@ type leaseImpl interface {
 	name() string
 	id() string
 	token() string
+	locker() *Locker         // It logs failures. A group names that of its first mutex.
 	blocks(s *lockSpec) bool // reports whether a caller that asks for s may have to wait for the release
 }
 
