@@ -4,344 +4,663 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
+	"log"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/lock"
+	"github.com/redispatterns/redispatterns/memredis"
 )
 
-// addr is the address of a Redis for the examples.
-var addr string
-
-// open returns a Locker for an example.
-func open(opts *lock.Options) (locks *lock.Locker, stop func()) {
-	rdb := redis.NewClient(&redis.Options{Addr: addr})
-	locks, err := lock.New(rdb, opts)
-	if err != nil {
-		panic(err)
-	}
-	return locks, func() { _, _ = locks.Close(), rdb.Close() }
-}
-
-func ExampleNew() {
-	rdb, err := redispatterns.Connect(context.Background(), addr)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer rdb.Close()
-
-	locks, err := lock.New(rdb, &lock.Options{TTL: 5 * time.Second})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer locks.Close()
-
-	lease, err := locks.Mutex("order:1").Lock(context.Background())
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer lease.Release(context.Background())
-	fmt.Println(lease.Name(), lease.Held())
-	// Output: order:1 true
-}
-
-// A job that hangs loses its lock after an hour. A replica confirms each acquisition, so that a
-// failover is less likely to lose the lock.
-func ExampleOptions() {
-	rdb := redis.NewClient(&redis.Options{Addr: "redis.example.com:6379"})
-	defer rdb.Close()
-	locks, err := lock.New(rdb, &lock.Options{MaxHold: time.Hour, Replicas: 1})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer locks.Close()
-
-	err = lock.Do(context.Background(), locks.Mutex("import").Lock, func(ctx context.Context, _ *lock.Lease) error {
-		return exec.CommandContext(ctx, "import-products").Run() // killed if the lock is lost
-	})
-	if errors.Is(err, lock.ErrLost) {
-		fmt.Println("the import was stopped:", err)
-	} else if err != nil {
-		fmt.Println(err)
-	}
-}
-
+// Do acquires the lock, renews it while the function runs, and releases it.
 func ExampleDo() {
-	locks, stop := open(nil)
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
 
-	err := lock.Do(context.Background(), locks.Mutex("order:2").Lock, func(ctx context.Context, lease *lock.Lease) error {
-		// ctx is canceled if the lock is lost.
-		fmt.Println("shipping", lease.Name())
+	err = lock.Do(ctx, locks.Mutex("order:42").Lock, func(ctx context.Context, lease *lock.Lease) error {
+		fmt.Println("no other process ships", lease.Name(), "now")
+		return ctx.Err() // ctx is canceled if the lock is lost
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output: no other process ships order:42 now
+}
+
+// A request handler waits for a busy lock, but not for long.
+func ExampleWithin() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	mutex := locks.Mutex("cart:42")
+	busy, err := mutex.Lock(ctx) // as another request does
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer busy.Release(ctx)
+
+	_, err = lock.Within(time.Second, mutex.Lock)(ctx)
+	if errors.Is(err, lock.ErrNotAcquired) {
+		fmt.Println(err)
+	}
+	// Output: lock: acquire "cart:42": not acquired: waited for 1s
+}
+
+// Two transfers in opposite directions cannot deadlock, because All always locks in the same order.
+func ExampleAll() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	from, to := locks.Mutex("account:bob"), locks.Mutex("account:alice")
+	err = lock.Do(ctx, lock.All(from, to), func(_ context.Context, lease *lock.Lease) error {
+		fmt.Println("holding", lease.Name())
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output: holding account:alice, account:bob
+}
+
+// A lock on three independent servers stays available while one of them is down.
+func ExampleMajority() {
+	var mutexes []*lock.Mutex
+	for i := range 3 {
+		rdb := memredis.New() // in production: redispatterns.Connect
+		defer rdb.Close()
+		rdb.SetDown(i == 2)
+		locks, err := lock.New(rdb, nil)
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer locks.Close()
+		mutexes = append(mutexes, locks.Mutex("billing"))
+	}
+
+	err := lock.Do(context.Background(), lock.Majority(mutexes...), func(_ context.Context, lease *lock.Lease) error {
+		fmt.Println("holding", lease.Name(), "on two of three servers")
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output: holding billing on two of three servers
+}
+
+// Every replica calls Lead, and the function runs on one of them at a time.
+func ExampleLocker_Lead() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	ctx, shutDown := context.WithCancel(ctx)
+	defer shutDown()
+	err = locks.Lead(ctx, "scheduler", func(ctx context.Context, _ *lock.Lease) error {
+		fmt.Println("this replica leads")
+		shutDown()   // as SIGTERM would
+		<-ctx.Done() // A leader works until its context ends.
 		return ctx.Err()
 	})
-	fmt.Println(err)
+	fmt.Println("stepped down:", err)
 	// Output:
-	// shipping order:2
-	// <nil>
+	// this replica leads
+	// stepped down: context canceled
 }
 
-func ExampleWithin() {
-	locks, stop := open(nil)
-	defer stop()
+// Close ends the context of every lease, so that the work under it stops.
+func ExampleLocker_Close() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
 	ctx := context.Background()
 
-	busy, _ := locks.Mutex("order:3").Lock(ctx)
-	defer busy.Release(ctx)
-	err := lock.Do(ctx, lock.Within(50*time.Millisecond, locks.Mutex("order:3").Lock), func(context.Context, *lock.Lease) error {
-		return nil
-	})
-	fmt.Println(errors.Is(err, lock.ErrNotAcquired), err)
-	// Output: true lock: acquire "order:3": not acquired: waited for 50ms
-}
-
-func ExampleAll() {
-	locks, stop := open(nil)
-	defer stop()
-
-	from, to := locks.Mutex("account:1"), locks.Mutex("account:2")
-	err := lock.Do(context.Background(), lock.All(from, to), func(_ context.Context, lease *lock.Lease) error {
-		fmt.Println("transferring between", lease.Name())
-		return nil
-	})
-	fmt.Println(err)
-	// Output:
-	// transferring between account:1, account:2
-	// <nil>
-}
-
-func ExampleMajority() {
-	// In production each Locker has a Redis server of its own.
-	var mutexes []*lock.Mutex
-	for _, prefix := range []string{"server1:", "server2:", "server3:"} {
-		locks, stop := open(&lock.Options{Prefix: prefix})
-		defer stop()
-		mutexes = append(mutexes, locks.Mutex("leader"))
+	lease, err := locks.Mutex("import").Lock(ctx)
+	if err != nil {
+		log.Fatal(err)
 	}
-	err := lock.Do(context.Background(), lock.Majority(mutexes...), func(_ context.Context, lease *lock.Lease) error {
-		fmt.Println(lease.Name(), lease.Held())
-		return nil
-	})
-	fmt.Println(err)
-	// Output:
-	// leader true
-	// <nil>
+	defer lease.Release(ctx)
+	work := lease.Context(ctx)
+
+	locks.Close()
+	<-work.Done()
+	if errors.Is(context.Cause(work), lock.ErrClosed) {
+		fmt.Println("the import stops, because the service shuts down")
+	}
+	// Output: the import stops, because the service shuts down
 }
 
-func ExampleOnce() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, reports := context.Background(), locks.Once("report", 48*time.Hour)
+// A second run of a job gives up at once.
+func ExampleMutex_TryLock() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
 
-	for range 3 { // as three replicas do every night
-		called, err := reports.Do(ctx, "2026-08-09", func(context.Context) error {
-			fmt.Println("writing the report")
-			return nil
-		})
-		fmt.Println(called, err)
+	for _, run := range []string{"first", "second"} {
+		lease, err := locks.Mutex("sync").TryLock(ctx)
+		if errors.Is(err, lock.ErrNotAcquired) {
+			fmt.Println("the", run, "run is skipped")
+			continue
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer lease.Release(ctx)
+		fmt.Println("the", run, "run begins")
 	}
 	// Output:
-	// writing the report
-	// true <nil>
-	// false <nil>
-	// false <nil>
+	// the first run begins
+	// the second run is skipped
 }
 
-// A function gets an error if its caller already holds the lock. Otherwise it would wait forever.
+// Locks are not reentrant. A function whose caller holds the lock gets an error instead of waiting
+// forever.
 func ExampleMutex_Lock_deadlock() {
-	locks, stop := open(nil)
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
 
-	m := locks.Mutex("order:11")
-	err := lock.Do(context.Background(), m.Lock, func(ctx context.Context, _ *lock.Lease) error {
-		_, err := m.Lock(ctx)
+	mutex := locks.Mutex("order:42")
+	err = lock.Do(ctx, mutex.Lock, func(ctx context.Context, _ *lock.Lease) error {
+		_, err := mutex.Lock(ctx)
 		return err
 	})
-	fmt.Println(errors.Is(err, lock.ErrDeadlock))
-	// Output: true
-}
-
-// When a service closes its Locker, calls that wait for a lock return.
-func ExampleLocker_Close() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, m := context.Background(), locks.Mutex("order:12")
-
-	if _, err := m.Lock(ctx); err != nil {
+	if errors.Is(err, lock.ErrDeadlock) {
 		fmt.Println(err)
-		return
 	}
-	waiter := make(chan error)
-	go func() {
-		_, err := m.Lock(ctx)
-		waiter <- err
-	}()
-	fmt.Println(locks.Close())
-	fmt.Println(errors.Is(<-waiter, lock.ErrClosed))
-	// Output:
-	// <nil>
-	// true
+	// Output: lock: acquire "order:42": deadlock
 }
 
-func ExampleMutex_TryLock() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, m := context.Background(), locks.Mutex("order:4")
-
-	lease, _ := m.TryLock(ctx)
-	_, err := m.TryLock(ctx)
-	fmt.Println(errors.Is(err, lock.ErrNotAcquired))
-	fmt.Println(lease.Release(ctx))
-	// Output:
-	// true
-	// <nil>
-}
-
+// An operator finds out which process holds a lock.
 func ExampleMutex_Status() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, m := context.Background(), locks.Mutex("order:5")
-
-	lease, _ := m.Lock(ctx)
-	status, _ := m.Status(ctx)
-	fmt.Println(status.Holders, status.Holder == lease.ID())
-	_ = lease.Release(ctx)
-	status, _ = m.Status(ctx)
-	fmt.Println(status.Holders)
-	// Output:
-	// 1 true
-	// 0
-}
-
-func ExampleMutex_Adopt() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, m := context.Background(), locks.Mutex("order:6")
-
-	first, _ := m.Lock(ctx)
-	// The token travels to another process, which takes over the lease.
-	second, err := m.Adopt(ctx, first.Token())
-	fmt.Println(err)
-	fmt.Println(errors.Is(first.Release(ctx), lock.ErrLost))
-	fmt.Println(second.Release(ctx))
-	// Output:
-	// <nil>
-	// true
-	// <nil>
-}
-
-func ExampleMutex_ForceUnlock() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, m := context.Background(), locks.Mutex("order:7")
-
-	lease, _ := m.Lock(ctx)
-	held := lease.Context(ctx)
-	fmt.Println(m.ForceUnlock(ctx))
-	<-held.Done()
-	fmt.Println(errors.Is(context.Cause(held), lock.ErrLost))
-	// Output:
-	// <nil>
-	// true
-}
-
-func ExampleLease_Extend() {
-	locks, stop := open(&lock.Options{NoRenew: true})
-	defer stop()
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, &lock.Options{Label: "web-3"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
 	ctx := context.Background()
 
-	lease, _ := locks.Mutex("order:8").Lock(ctx)
+	backup := locks.Mutex("backup").WithTTL(time.Hour)
+	lease, err := backup.Lock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer lease.Release(ctx)
-	fmt.Println(lease.Extend(ctx, time.Minute))
-	fmt.Println(time.Until(lease.Deadline()) > 50*time.Second)
+
+	status, err := backup.Status(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if status.Holder == lease.ID() {
+		fmt.Println("held by", status.Label, "with", status.Waiters, "waiters")
+		fmt.Println("free in", status.TTL.Round(time.Hour), "if that process crashes")
+	}
 	// Output:
-	// <nil>
-	// true
+	// held by web-3 with 0 waiters
+	// free in 1h0m0s if that process crashes
 }
 
-func ExampleRWMutex() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, config := context.Background(), locks.RWMutex("config")
-
-	one, _ := config.RLock(ctx)
-	two, _ := config.TryRLock(ctx)
-	_, err := config.TryLock(ctx)
-	fmt.Println(one.Held(), two.Held(), errors.Is(err, lock.ErrNotAcquired))
-	_, _ = one.Release(ctx), two.Release(ctx)
-	// Output: true true true
-}
-
-func ExampleSemaphore() {
-	locks, stop := open(nil)
-	defer stop()
-	ctx, exports := context.Background(), locks.Semaphore("exports", 2)
-
-	one, _ := exports.Acquire(ctx)
-	two, _ := exports.Acquire(ctx)
-	_, err := exports.TryAcquire(ctx)
-	status, _ := exports.Status(ctx)
-	fmt.Println(status.Holders, errors.Is(err, lock.ErrNotAcquired))
-	_, _ = one.Release(ctx), two.Release(ctx)
-	// Output: 2 true
-}
-
-// fencedWrite stores a value unless a holder with a greater fence has written before. In SQL it is
-// UPDATE … SET value = $1, fence = $2 WHERE id = $3 AND fence <= $2.
-var fencedWrite = redis.NewScript(`
-if tonumber(redis.call('HGET', KEYS[1], 'fence') or '0') > tonumber(ARGV[1]) then
-	return 0
-end
-redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'value', ARGV[2])
-return 1`)
-
-func ExampleLease_Fence() {
-	rdb := redis.NewClient(&redis.Options{Addr: addr})
+// One process acquires a mutex and sends its token along with a job. The worker releases it.
+func ExampleMutex_Release() {
+	rdb := memredis.New() // in production: redispatterns.Connect
 	defer rdb.Close()
-	locks, _ := lock.New(rdb, nil)
+	locks, err := lock.New(rdb, &lock.Options{NoRenew: true, TTL: time.Hour})
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer locks.Close()
-	ctx, m := context.Background(), locks.Mutex("order:9")
+	ctx := context.Background()
 
-	paused, _ := m.Lock(ctx)
-	old, _ := paused.Fence(ctx)
-	_ = m.ForceUnlock(ctx) // as if its lease had expired while it was paused
-	next, _ := m.Lock(ctx)
-	latest, _ := next.Fence(ctx)
+	lease, err := locks.Mutex("export:42").TryLock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	token := lease.Token()
 
-	written, _ := fencedWrite.Run(ctx, rdb, []string{"stock:9"}, latest, "by the next holder").Bool()
-	fmt.Println(written)
-	written, _ = fencedWrite.Run(ctx, rdb, []string{"stock:9"}, old, "too late").Bool()
-	fmt.Println(written)
+	for range 2 { // in the worker, which gets the job twice
+		switch err := locks.Mutex("export:42").Release(ctx, token); {
+		case errors.Is(err, lock.ErrLost):
+			fmt.Println("this token does not hold the lock")
+		case err != nil:
+			log.Fatal(err)
+		default:
+			fmt.Println("released")
+		}
+	}
 	// Output:
-	// true
-	// false
+	// released
+	// this token does not hold the lock
 }
 
+// A worker takes over a lease by its token, and renews it from then on.
+func ExampleMutex_Adopt() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	first, err := locks.Mutex("export:42").Lock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	adopted, err := locks.Mutex("export:42").Adopt(ctx, first.Token()) // in the worker
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer adopted.Release(ctx)
+
+	<-first.Context(ctx).Done()
+	fmt.Println("the first process holds it:", first.Held())
+	fmt.Println("the worker holds it:", adopted.Held())
+	// Output:
+	// the first process holds it: false
+	// the worker holds it: true
+}
+
+// An operator takes a lock away from a holder that is stuck.
+func ExampleMutex_ForceUnlock() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	stuck, err := locks.Mutex("report").Lock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	work := stuck.Context(ctx)
+
+	if err := locks.Mutex("report").ForceUnlock(ctx); err != nil {
+		log.Fatal(err)
+	}
+	<-work.Done()
+	if errors.Is(context.Cause(work), lock.ErrLost) {
+		fmt.Println("the holder is told to stop")
+	}
+	// Output: the holder is told to stop
+}
+
+// A longer lease outlasts a step during which the process may not run, such as a snapshot of its
+// machine.
+func ExampleLease_Extend() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	err = lock.Do(ctx, locks.Mutex("disk").Lock, func(ctx context.Context, lease *lock.Lease) error {
+		if err := lease.Extend(ctx, 30*time.Minute); err != nil {
+			return err
+		}
+		fmt.Println("safe to pause for about", time.Until(lease.Deadline()).Round(10*time.Minute))
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output: safe to pause for about 30m0s
+}
+
+// The database rejects a holder that was paused until another one took over.
+func ExampleLease_Fence() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	var highest int64 // in SQL: UPDATE … SET fence = $1 WHERE id = $2 AND fence <= $1
+	write := func(who string, fence int64) {
+		if fence < highest {
+			fmt.Println("rejected the write of", who)
+			return
+		}
+		highest = fence
+		fmt.Println("stored the write of", who)
+	}
+	acquire := func() int64 {
+		lease, err := locks.Mutex("stock:9").Lock(ctx)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fence, err := lease.Fence(ctx)
+		if err != nil {
+			log.Fatal(err)
+		}
+		return fence
+	}
+
+	paused := acquire()
+	if err := locks.Mutex("stock:9").ForceUnlock(ctx); err != nil { // as if the lease had expired
+		log.Fatal(err)
+	}
+	write("the next holder", acquire())
+	write("the paused holder", paused)
+	// Output:
+	// stored the write of the next holder
+	// rejected the write of the paused holder
+}
+
+// Readers share the lock, and keep a writer out.
+func ExampleRWMutex() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	catalog := locks.RWMutex("catalog")
+	for _, acquire := range []lock.AcquireFunc{catalog.RLock, catalog.TryRLock} {
+		reader, err := acquire(ctx)
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer reader.Release(ctx)
+	}
+	status, err := catalog.Status(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := catalog.TryLock(ctx); errors.Is(err, lock.ErrNotAcquired) {
+		fmt.Println("a writer must wait for", status.Holders, "readers")
+	}
+	// Output: a writer must wait for 2 readers
+}
+
+// All servers together convert at most two videos at a time.
+func ExampleSemaphore() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	converters := locks.Semaphore("converters", 2)
+	for _, video := range []string{"cats", "dogs"} {
+		permit, err := converters.Acquire(ctx)
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer permit.Release(ctx)
+		fmt.Println("converting", video)
+	}
+	if _, err := converters.TryAcquire(ctx); errors.Is(err, lock.ErrNotAcquired) {
+		fmt.Println("no permit is free for birds")
+	}
+	// Output:
+	// converting cats
+	// converting dogs
+	// no permit is free for birds
+}
+
+// Three replicas start the nightly job, and one of them does it.
+func ExampleOnce() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	reports := locks.Once("report", 48*time.Hour)
+	for replica := 1; replica <= 3; replica++ {
+		called, err := reports.Do(ctx, "2026-08-09", func(context.Context) error {
+			fmt.Println("replica", replica, "writes the report")
+			return nil
+		})
+		if err != nil {
+			log.Fatal(err)
+		}
+		if !called {
+			fmt.Println("replica", replica, "finds it done")
+		}
+	}
+	// Output:
+	// replica 1 writes the report
+	// replica 2 finds it done
+	// replica 3 finds it done
+}
+
+// A queue delivers a message again while its first delivery is still being handled.
+func ExampleOnce_TryDo() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	messages := locks.Once("message", 24*time.Hour)
+	_, err = messages.TryDo(ctx, "m-17", func(context.Context) error {
+		fmt.Println("handling m-17")
+
+		// Meanwhile, in another consumer:
+		_, err := messages.TryDo(ctx, "m-17", func(context.Context) error { return nil })
+		if errors.Is(err, lock.ErrNotAcquired) {
+			fmt.Println("m-17 is in progress, so the duplicate goes back to the queue")
+		}
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// handling m-17
+	// m-17 is in progress, so the duplicate goes back to the queue
+}
+
+// A request that repeats an idempotency key gets the first result.
+func ExampleOnce_Result() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	orders, created := locks.Once("orders", 24*time.Hour), 0
+	for _, key := range []string{"key-a", "key-a", "key-b"} {
+		result, _, err := orders.Result(ctx, key, func(context.Context) ([]byte, error) {
+			created++
+			return fmt.Append(nil, "order ", created), nil
+		})
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s: %s\n", key, result)
+	}
+	// Output:
+	// key-a: order 1
+	// key-a: order 1
+	// key-b: order 2
+}
+
+// Status follows a piece of work from its start until Forget makes it due again.
+func ExampleOnce_Status() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, &lock.Options{Label: "worker-2"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	reports := locks.Once("report", 48*time.Hour)
+	show := func(ctx context.Context) error {
+		status, err := reports.Status(ctx, "2026-08-09")
+		switch {
+		case err != nil:
+			return err
+		case status.Running:
+			fmt.Println("running on", status.Label)
+		case status.Done:
+			fmt.Println("done")
+		default:
+			fmt.Println("due")
+		}
+		return nil
+	}
+
+	_, err = reports.Do(ctx, "2026-08-09", show)
+	if err := errors.Join(err, show(ctx), reports.Forget(ctx, "2026-08-09"), show(ctx)); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// running on worker-2
+	// done
+	// due
+}
+
+// A job that hangs loses its lock, so that another process can take over.
+func ExampleOptions_maxHold() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, &lock.Options{TTL: time.Second, MaxHold: time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	err = lock.Do(ctx, locks.Mutex("import").Lock, func(ctx context.Context, _ *lock.Lease) error {
+		<-ctx.Done() // The import hangs.
+		return ctx.Err()
+	})
+	if errors.Is(err, lock.ErrLost) {
+		fmt.Println("the import was stopped after a second")
+	}
+	// Output: the import was stopped after a second
+}
+
+// With Replicas, nobody gets a lock that a failover would lose at once. This server has no replica.
+func ExampleOptions_replicas() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, &lock.Options{Replicas: 1})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	_, err = locks.Mutex("billing").Lock(ctx)
+	fmt.Println(err)
+	// Output: lock: acquire "billing": 0 of 1 replicas have confirmed it within 500ms
+}
+
+// With NoPrefix, a mutex excludes servers that still lock the same key with redsync.
+func ExampleOptions_noPrefix() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	locks, err := lock.New(rdb, &lock.Options{NoPrefix: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
+	ctx := context.Background()
+
+	rdb.SetNX(ctx, "billing", "a token of redsync", time.Minute)
+	_, err = locks.Mutex("billing").TryLock(ctx)
+	fmt.Println(err)
+	// Output: lock: acquire "billing": not acquired
+}
+
+// Observe feeds metrics and logs.
 func ExampleOptions_observe() {
-	locks, stop := open(&lock.Options{Observe: func(_ context.Context, e lock.Event) {
-		fmt.Println(e.Name, e.Kind) // a counter with these labels, for example
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	var waited, held time.Duration // histograms, in a real program
+	locks, err := lock.New(rdb, &lock.Options{Observe: func(_ context.Context, e lock.Event) {
+		fmt.Println(e.Name, e.Kind)
 		switch e.Kind {
-		case lock.NotAcquired, lock.Released:
-			// e.Waited and e.Held show which locks are busy.
+		case lock.Acquired, lock.NotAcquired:
+			waited += e.Waited
+		case lock.Released:
+			held += e.Held
 		case lock.Lost, lock.Failed:
-			fmt.Println("look into this:", e.Err)
+			log.Printf("lease %s: %v", e.ID, e.Err)
 		}
 	}})
-	defer stop()
-	ctx, m := context.Background(), locks.Mutex("order:10")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close()
 
-	lease, _ := m.Lock(ctx)
-	_, _ = m.TryLock(ctx)
-	_ = lease.Release(ctx)
+	mutex := locks.Mutex("order:42")
+	err = lock.Do(context.Background(), mutex.Lock, func(ctx context.Context, _ *lock.Lease) error {
+		_, _ = mutex.TryLock(ctx) // as another request does
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
 	// Output:
-	// order:10 acquired
-	// order:10 not acquired
-	// order:10 released
+	// order:42 acquired
+	// order:42 not acquired
+	// order:42 released
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/stretchr/testify/require"
@@ -29,12 +28,6 @@ func TestMain(m *testing.M) {
 		logging.Disable()
 		runChild()
 	}
-	examples := miniredis.NewMiniRedis()
-	examples.ClockTTL(true)
-	if err := examples.Start(); err != nil {
-		panic(err)
-	}
-	addr = examples.Addr()
 	_ = flag.Set("test.parallel", "4") // most of these tests wait; the flag -parallel takes precedence
 	redistest.Main(m)
 }

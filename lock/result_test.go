@@ -2,8 +2,6 @@ package lock_test
 
 import (
 	"context"
-	"net/http"
-	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
@@ -93,28 +91,5 @@ func TestResultOfLateWork(t *testing.T) {
 		require.True(t, got.called)
 		isOutage(t, got.err, "connection refused", "Result")
 		isOutage(t, o.Forget(ctx, "overtaken"), "connection refused", "Forget")
-	})
-}
-
-func TestIdempotencyRecipeOutlastsItsClient(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, _ *redistest.Server, locks *lock.Locker) {
-		connected, hangUp := context.WithCancel(context.WithValue(ctx, userKey{}, "user-1"))
-		defer hangUp()
-		orders := 0
-		handler := idempotent(locks.Once("orders", time.Hour), func(r *http.Request) (response, error) {
-			orders++
-			hangUp()
-			redistest.Sleep(time.Second)
-			return response{Status: http.StatusCreated, Header: http.Header{"Location": {"/orders/1"}}}, r.Context().Err()
-		})
-		first := httptest.NewRequestWithContext(connected, "POST", "/orders", nil)
-		first.Header.Set("Idempotency-Key", "8e03978e")
-		handler(httptest.NewRecorder(), first)
-
-		retry := postAs("user-1", handler)
-		require.Equal(t, http.StatusCreated, retry.Code)
-		require.Equal(t, "/orders/1", retry.Header().Get("Location"))
-		require.Equal(t, 1, orders)
 	})
 }
