@@ -102,3 +102,32 @@ func TestCommandsDoNotPrintTokens(t *testing.T) {
 	}}
 	everything(t, newLocker(t, c, nil), "x")
 }
+
+func TestReleaseByTokenOutlastsItsContext(t *testing.T) {
+	t.Parallel()
+	breaking(t, func(t *testing.T, c *breakable, locks, sound *lock.Locker) {
+		holder, worker := sound.Mutex("x"), locks.Mutex("x")
+		require.NoError(t, worker.Release(short(t, 0), mustLock(t, holder).Token()))
+
+		token := mustLock(t, holder).Token()
+		c.fault.Store(&down)
+		require.ErrorIs(t, worker.Release(short(t, 50*time.Millisecond), token), context.DeadlineExceeded)
+		c.fault.Store(nil)
+		redistest.Sleep(time.Second)
+		mustLock(t, holder)
+	})
+}
+
+func TestReleaseOfOwnTokenIsNoLoss(t *testing.T) {
+	t.Parallel()
+	var seen events
+	virtual(t, &lock.Options{Observe: seen.observe}, func(t *testing.T, _ *redistest.Server, locks *lock.Locker) {
+		lease := mustLock(t, locks.Mutex("x"))
+		require.ErrorIs(t, locks.Mutex("y").Release(ctx, lease.Token()), lock.ErrLost)
+		require.True(t, lease.Held())
+		require.NoError(t, locks.Mutex("x").Release(ctx, lease.Token()))
+		require.NoError(t, lease.Release(ctx))
+		redistest.Sleep(time.Second)
+		require.Equal(t, []lock.Event{{Kind: lock.Released, Name: "x", ID: lease.ID()}}, seen.take()[1:])
+	})
+}

@@ -79,6 +79,7 @@ func everything(t *testing.T, locks *lock.Locker, name string) {
 	require.True(t, did(t, daily, name, errMine))
 	require.True(t, did(t, daily, name, nil))
 	require.False(t, did(t, daily, name, nil))
+	require.Equal(t, lock.OnceStatus{Done: true}, redistest.Must[lock.OnceStatus](t)(daily.Status(ctx, name)))
 	require.NoError(t, daily.Forget(ctx, name))
 	require.Equal(t, answer{"first", true, nil}, ask(daily, name, "first"))
 	require.Equal(t, answer{"first", false, nil}, ask(daily, name, "second"))

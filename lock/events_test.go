@@ -2,6 +2,7 @@ package lock_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -138,4 +139,57 @@ func TestEventKindString(t *testing.T) {
 	require.Equal(t, "not acquired", lock.NotAcquired.String())
 	require.Equal(t, "failed", lock.Failed.String())
 	require.Empty(t, lock.EventKind(0).String()+lock.EventKind(99).String())
+}
+
+func TestUnseenFailuresAreLoggedDespiteAnObserver(t *testing.T) {
+	breaking(t, func(t *testing.T, c *breakable, _, sound *lock.Locker) {
+		log := redistest.CaptureLog(t)
+		locks := newLocker(t, c, &lock.Options{Observe: new(events).observe})
+		mustLock(t, sound.Mutex("busy"))
+		running := short(t, 15*time.Second)
+		untilTheEnd := func(ctx context.Context, _ *lock.Lease) error { <-ctx.Done(); return nil }
+		var all sync.WaitGroup
+		all.Go(func() { _ = locks.Lead(running, "leader", untilTheEnd) })
+		all.Go(func() { _ = lock.Do(running, locks.Mutex("job").Lock, untilTheEnd) })
+		all.Go(func() { _, _ = locks.Mutex("busy").Lock(running) })
+		lease := mustLock(t, locks.Mutex("x"))
+		redistest.Sleep(100 * time.Millisecond)
+		require.Empty(t, log.Lines())
+
+		_, err := locks.Once("report", time.Hour).Do(ctx, "1", func(context.Context) error { c.fault.Store(&broken); return nil })
+		require.NoError(t, err)
+		_ = lease.Release(ctx)
+		for range 20 {
+			require.NoError(t, must(t)(lock.Majority(locks.Mutex("a"), sound.Mutex("b"), sound.Mutex("c"))(ctx)).Release(ctx))
+			redistest.Sleep(time.Millisecond)
+		}
+		all.Wait()
+		for _, problem := range []string{
+			"a renewal failed", "a release failed", "a clean-up failed", "a server of a majority failed", "election failed",
+			"finished work was not recorded", "the leadership was lost", "lost before the work ended", "a poll of waiters failed",
+			"the label was not stored",
+		} {
+			require.Contains(t, []int{1, 2}, logged(log, problem), problem)
+		}
+		require.Zero(t, logged(log, lease.Token()))
+	})
+}
+
+func TestOutageReachesObserve(t *testing.T) {
+	t.Parallel()
+	breaking(t, func(t *testing.T, c *breakable, _, _ *lock.Locker) {
+		var seen events
+		locks := newLocker(t, c, &lock.Options{TTL: time.Hour, Observe: seen.observe})
+		lease, ops := mustLock(t, locks.Mutex("held")), operations(locks, "x")
+		delete(ops, "Status") // These two are for operators, who see the error.
+		delete(ops, "ForceUnlock")
+		ops["Extend"] = func(ctx context.Context) error { return lease.Extend(ctx, time.Hour) }
+		ops["Once.Do"] = func(ctx context.Context) error { return ask(locks.Once("report", time.Hour), "1", "").err }
+		c.fault.Store(&down)
+		for op, run := range ops {
+			seen.take()
+			require.Error(t, run(ctx), op)
+			require.True(t, slices.ContainsFunc(seen.take(), func(e lock.Event) bool { return e.Kind == lock.Failed }), op)
+		}
+	})
 }

@@ -347,3 +347,41 @@ func TestAllLosesALockWhileItWaits(t *testing.T) {
 		require.True(t, lease.Held())
 	})
 }
+
+// A caller that holds one of two healthy servers must not wait for the third, because it blocks the others.
+func TestSplitVoteWaitsOnlyForServersThatAnswer(t *testing.T) {
+	t.Parallel()
+	nodes(t, 3, func(t *testing.T, nodes []*node, mutexes func() []*lock.Mutex) {
+		acquire := lock.Within(0, lock.Majority(mutexes()...))
+		require.NoError(t, nodes[0].mini.Set("lock:x", "another"))
+		nodes[2].fault.Store(&silent)
+		for _, want := range []time.Duration{time.Second, 0, 0} {
+			began := time.Now()
+			refused(t, acquire)
+			require.Equal(t, want, time.Since(began))
+			redistest.Sleep(100 * time.Millisecond)
+		}
+		nodes[2].fault.Store(nil)
+	})
+}
+
+func TestDistantServerVotesAfterARefusal(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		n := s.Network(t)
+		n.SetLatency(150 * time.Millisecond)
+		distant := newLocker(t, n.Client(t, redistest.ObeyContext), nil)
+		require.NoError(t, s.Client(t).Set(ctx, "lock:refuses", "another", 0).Err())
+		majority := lock.Majority(locks.Mutex("refuses"), locks.Mutex("near"), distant.Mutex("far"))
+		acquire := lock.Within(0, majority)
+		for range 3 {
+			require.NoError(t, must(t)(acquire(ctx)).Release(ctx))
+		}
+
+		n.Begin(redistest.Stall)
+		refused(t, acquire)
+		n.End()
+		redistest.Sleep(5 * time.Second)
+		require.NoError(t, must(t)(lock.Within(3*time.Second, majority)(ctx)).Release(ctx), "it votes again after an outage")
+	})
+}

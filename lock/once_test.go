@@ -3,6 +3,7 @@ package lock_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"testing"
@@ -294,4 +295,74 @@ func TestOnceReportsLoss(t *testing.T) {
 		require.ErrorIs(t, err, lock.ErrLost)
 		require.ErrorIs(t, err, errMine)
 	})
+}
+
+func TestTryDoAndStatus(t *testing.T) {
+	t.Parallel()
+	virtual(t, &lock.Options{Label: "worker 7"}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		here, there := locks.Once("report", time.Hour), newLocker(t, s.Client(t), nil).Once("report", time.Hour)
+		status := func() lock.OnceStatus { return redistest.Must[lock.OnceStatus](t)(there.Status(ctx, "1")) }
+		mustNotRun := func(context.Context) error { return errors.New("called") }
+		require.Zero(t, status())
+		for _, result := range []error{errMine, nil} {
+			called, err := here.TryDo(ctx, "1", func(context.Context) error {
+				for _, pause := range []time.Duration{200 * time.Millisecond, 30 * time.Second} {
+					redistest.Sleep(pause)
+					require.Equal(t, lock.OnceStatus{Running: true, Label: "worker 7"}, status())
+				}
+				began := time.Now()
+				called, err := there.TryDo(ctx, "1", mustNotRun)
+				require.False(t, called)
+				require.ErrorIs(t, err, lock.ErrNotAcquired)
+				require.Zero(t, time.Since(began))
+				return result
+			})
+			require.True(t, called)
+			require.Equal(t, result, err)
+			require.Equal(t, lock.OnceStatus{Done: result == nil}, status())
+		}
+		called, err := there.TryDo(ctx, "1", mustNotRun)
+		require.NoError(t, err)
+		require.False(t, called)
+
+		_, err = there.Status(ctx, "")
+		require.ErrorContains(t, err, "the ID is empty")
+		s.Mini.SetError("ERR out of order")
+		defer s.Mini.SetError("")
+		_, err = there.Status(ctx, "1")
+		isOutage(t, err, "out of order", "Status")
+		_, err = there.TryDo(ctx, "2", mustNotRun)
+		isOutage(t, err, "out of order", "TryDo")
+	})
+}
+
+func TestOnceGivesUpRecordingInTime(t *testing.T) {
+	t.Parallel()
+	readOnly := func(context.Context) error { return reply("READONLY You can't write against a read only replica.") }
+	for outage, fault := range map[string]*func(context.Context) error{"refused": &down, " Redis": &silent, "READONLY": &readOnly} {
+		for _, test := range []struct {
+			ttl, want time.Duration
+			hangUp    bool
+		}{
+			{ttl: 30 * time.Second, want: 28700 * time.Millisecond},
+			{ttl: 30 * time.Second, want: 5 * time.Second, hangUp: true},
+			{ttl: 2 * time.Second, want: 5 * time.Second},
+		} {
+			breaking(t, func(t *testing.T, c *breakable, _, _ *lock.Locker) {
+				connected, hangUp := context.WithCancel(ctx)
+				defer hangUp()
+				o, began := newLocker(t, c, &lock.Options{TTL: test.ttl}).Once("report", time.Hour), time.Now()
+				_, called, err := o.Result(connected, "1", func(context.Context) ([]byte, error) {
+					c.fault.Store(fault)
+					if test.hangUp {
+						hangUp()
+					}
+					return nil, nil
+				})
+				require.True(t, called)
+				isOutage(t, err, outage, fmt.Sprint(test))
+				require.InDelta(t, test.want, time.Since(began), float64(100*time.Millisecond), "%s: %v", outage, test)
+			})
+		}
+	}
 }

@@ -457,3 +457,23 @@ func TestWaitEndsWhenPollIsDue(t *testing.T) {
 		}
 	})
 }
+
+func TestWaiterPollsFastOnlyBehindAnotherLibrary(t *testing.T) {
+	t.Parallel()
+	opts := &lock.Options{NoPrefix: true}
+	virtual(t, opts, func(t *testing.T, s *redistest.Server, holder *lock.Locker) {
+		c, counted := s.Client(t), s.Client(t)
+		m, n := newLocker(t, counted, opts).Mutex("job"), redistest.Count(counted)
+		for held := 50 * time.Millisecond; held < 2*time.Second; held += 430 * time.Millisecond {
+			require.True(t, c.SetNX(ctx, "job", "theirs", time.Hour).Val())
+			began := time.Now()
+			time.AfterFunc(held, func() { c.Del(ctx, "job") })
+			require.NoError(t, must(t)(m.Lock(ctx)).Release(ctx))
+			require.LessOrEqual(t, time.Since(began), held+100*time.Millisecond)
+		}
+		mustLock(t, holder.Mutex("job"))
+		n.Reset()
+		refused(t, lock.Within(5*time.Second, m.Lock))
+		require.Less(t, n.Trips(), 12)
+	})
+}
