@@ -203,35 +203,6 @@ func (a *acquisition) whyEnded() error {
 	return a.ended()
 }
 
-func (a *acquisition) fence(ctx context.Context) (int64, error) {
-	if a.spec.kind != mutex {
-		return 0, errNoFence
-	}
-	a.mu.Lock()
-	fence := a.fenceNow
-	a.mu.Unlock()
-	if fence > 0 {
-		return fence, nil
-	}
-	if !a.held() {
-		return 0, a.spec.failed("fence", a.whyEnded())
-	}
-	fence, err := a.spec.fence(ctx, &a.secret)
-	if err != nil {
-		return 0, a.spec.failed("fence", err)
-	}
-	if fence == 0 {
-		a.lose("another holder has it, or it was deleted")
-		return 0, a.spec.failed("fence", a.whyEnded())
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.fenceNow == 0 { // otherwise two calls have asked at once
-		a.fenceNow = fence
-	}
-	return a.fenceNow, nil
-}
-
 func (a *acquisition) deadline() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()

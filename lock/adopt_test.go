@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -129,5 +130,56 @@ func TestReleaseOfOwnTokenIsNoLoss(t *testing.T) {
 		require.NoError(t, lease.Release(ctx))
 		redistest.Sleep(time.Second)
 		require.Equal(t, []lock.Event{{Kind: lock.Released, Name: "x", ID: lease.ID()}}, seen.take()[1:])
+	})
+}
+
+func TestAdopt(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		c, name := s.Client(t), redistest.ID()
+		first := mustLock(t, newLocker(t, c, &lock.Options{NoRenew: true}).Mutex(name))
+		fence := fenceOf(t, first)
+		m := newLocker(t, c, nil).Mutex(name)
+		for _, token := range []string{uuid.NewString(), "readers", "permits", "done"} {
+			_, err := m.Adopt(ctx, token)
+			require.ErrorIs(t, err, lock.ErrLost, token)
+		}
+		second := must(t)(m.Adopt(ctx, first.Token()))
+		require.Greater(t, fenceOf(t, second), fence, "a database can reject the previous holder")
+		require.Equal(t, second.Token(), owner(t, c, name))
+		_, err := m.Adopt(ctx, first.Token())
+		require.ErrorIs(t, err, lock.ErrLost, "only one call succeeds")
+		require.ErrorIs(t, first.Release(ctx), lock.ErrLost)
+		requireTTL(t, 10*time.Second, c.PTTL(ctx, key(name)).Val())
+		require.NoError(t, second.Release(ctx))
+	})
+}
+
+func TestLateAdoptionIsUndone(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		lease := mustLock(t, locks.Mutex("x"))
+		m := newLocker(t, late(s.Client(t)), nil).Mutex("x")
+		_, err := m.Adopt(short(t, 50*time.Millisecond), lease.Token())
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		redistest.Sleep(3 * time.Second)
+		require.Equal(t, lease.Token(), owner(t, s.Client(t), "x"))
+		must(t)(m.Adopt(ctx, lease.Token()))
+	})
+}
+
+func TestCloseDuringAnAdoption(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, others *lock.Locker) {
+		lease := mustLock(t, others.Mutex("x"))
+		var locks *lock.Locker
+		locks = newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+			err := send()
+			_ = locks.Close()
+			return err
+		}}, nil)
+		_, err := locks.Mutex("x").Adopt(ctx, lease.Token())
+		require.ErrorIs(t, err, lock.ErrClosed)
+		must(t)(others.Mutex("x").Adopt(ctx, lease.Token()))
 	})
 }

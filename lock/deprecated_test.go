@@ -18,7 +18,7 @@ func TestDeprecatedMethods(t *testing.T) {
 		for kind, inUse := range map[string]int{"mutex": 0, "permit": 1} {
 			lease := must(t)(kinds(locks, name)[kind](ctx))
 			require.Equal(t, lease.Deadline(), lease.Until())
-			isLeft(t, time.Hour, redistest.Must[time.Duration](t)(lease.TTL(ctx)))
+			requireTTL(t, time.Hour, redistest.Must[time.Duration](t)(lease.TTL(ctx)))
 			require.Equal(t, inUse, redistest.Must[int](t)(locks.Semaphore(name, 2).InUse(ctx)))
 			c.Del(ctx, key(name))
 			_, err := lease.TTL(ctx)

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -108,29 +107,6 @@ func TestLossIsReportedAfterAcquisition(t *testing.T) {
 		require.Len(t, got, 2)
 		require.Equal(t, lock.Acquired, got[0].Kind)
 		require.Equal(t, lock.Lost, got[1].Kind)
-	})
-}
-
-// Lock notices that a lease has expired, because it looks for a deadlock before the timer fires.
-func TestObserveUsesGroup(t *testing.T) {
-	t.Parallel()
-	var group *lock.Lease
-	var ids []string
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		locks := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-			defer redistest.Sleep(95 * time.Millisecond) // so that the lease expires before it has a timer
-			return send()
-		}}, &lock.Options{TTL: 100 * time.Millisecond, NoRenew: true, Observe: func(_ context.Context, e lock.Event) {
-			if e.Kind == lock.Lost {
-				ids = append(ids, group.ID())
-			}
-		}})
-		m := locks.Mutex("x")
-		group = must(t)(lock.All(m)(ctx))
-		held := context.WithoutCancel(group.Context(ctx))
-		redistest.Sleep(time.Until(group.Deadline()))
-		_, _ = lock.Within(time.Millisecond, m.Lock)(held)
-		require.Equal(t, []string{group.ID()}, ids)
 	})
 }
 

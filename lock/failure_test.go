@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -70,58 +69,6 @@ func TestLostReply(t *testing.T) {
 	}
 }
 
-// lateSubscriber is a client whose subscriptions begin late.
-type lateSubscriber struct{ redispatterns.Client }
-
-func (c lateSubscriber) Subscribe(ctx context.Context, channels ...string) *redis.PubSub {
-	time.Sleep(50 * time.Millisecond)
-	return c.Client.Subscribe(ctx, channels...)
-}
-
-// The message about ForceUnlock is lost, because the holder does not listen yet.
-func TestForceUnlockBeforeTheSubscription(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
-		lease := mustLock(t, newLocker(t, lateSubscriber{s.Client(t)}, nil).Mutex("x"))
-		require.NoError(t, locks.Mutex("x").ForceUnlock(ctx))
-		began := time.Now()
-		<-lease.Context(ctx).Done()
-		require.Less(t, time.Since(began), 100*time.Millisecond)
-	})
-}
-
-// The next holder would lose the lock if the command were repeated.
-func TestForceUnlockIsNotRepeated(t *testing.T) {
-	t.Parallel()
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		p := s.Proxy(t)
-		m := newLocker(t, p.Client(t), nil).Mutex(redistest.ID())
-		require.NoError(t, m.ForceUnlock(ctx))
-		lease := mustLock(t, m)
-		p.CloseAfter(1, "evalsha")
-		require.Error(t, m.ForceUnlock(ctx), "the outcome is unknown")
-		require.Equal(t, 1, p.Hits())
-		require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
-	})
-}
-
-// A release that finds no lock is a loss, unless an earlier attempt may have been executed.
-func TestReleaseAfterUnknownOutcome(t *testing.T) {
-	t.Parallel()
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		p := s.Proxy(t)
-		m := newLocker(t, p.Client(t), nil).Mutex(redistest.ID())
-		require.NoError(t, mustLock(t, m).Release(ctx))
-		lease := mustLock(t, m)
-		p.CloseAfter(1000, "evalsha")
-		require.Error(t, lease.Release(ctx))
-		require.False(t, lease.Held())
-		p.CloseAfter(0)
-		require.NoError(t, lease.Release(ctx))
-		require.NoError(t, lease.Release(ctx))
-	})
-}
-
 // The lock is acquired, but the reply comes after the end of the context or of the TTL.
 func TestLateReply(t *testing.T) {
 	t.Parallel()
@@ -145,129 +92,6 @@ func TestLateReply(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestContextEndedBeforeCall(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, s *redistest.Server, _ *lock.Locker) {
-		c := s.Client(t)
-		locks, n := newLocker(t, c, nil), redistest.Count(c)
-		ended, cancel := context.WithCancel(ctx)
-		cancel()
-		for range 100 {
-			ops := operations(locks, "x")
-			delete(ops, "Mutex.Release") // It works even then.
-			for op, run := range ops {
-				err := run(ended)
-				require.ErrorIs(t, err, context.Canceled, op)
-				require.NotErrorIs(t, err, lock.ErrNotAcquired, op)
-			}
-		}
-		redistest.Sleep(time.Second)
-		require.Empty(t, n.Commands())
-	})
-}
-
-// The context ends at the moment of the acquisition.
-func TestNoLeaseAfterEndOfContext(t *testing.T) {
-	t.Parallel()
-	for _, waits := range []bool{false, true} {
-		// An errgroup passes on why another goroutine has failed.
-		for _, cause := range []error{nil, lock.ErrNotAcquired, lock.ErrLost, down(ctx)} {
-			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-				ctx, cancel := context.WithCancelCause(ctx)
-				locks := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-					err := send()
-					if value, _ := s.Mini.Get("lock:x"); value != "" && value != "another" {
-						cancel(cause)
-					}
-					return err
-				}}, nil)
-				if waits {
-					require.NoError(t, s.Mini.Set("lock:x", "another"))
-					s.Mini.SetTTL("lock:x", time.Millisecond)
-				}
-				lease, err := locks.Mutex("x").Lock(ctx)
-				require.ErrorIs(t, err, context.Canceled)
-				require.Nil(t, lease)
-				redistest.Sleep(time.Second)
-				require.False(t, s.Mini.Exists("lock:x"), "%v", cause)
-			})
-		}
-	}
-}
-
-// An impatient context ends when it is asked for the nth time.
-type impatient struct {
-	context.Context
-	cancel context.CancelFunc
-	n      atomic.Int32
-}
-
-func (c *impatient) Err() error {
-	if c.n.Add(-1) == 0 {
-		c.cancel()
-	}
-	return c.Context.Err()
-}
-
-// The lock is released while the caller waits, and the context ends at any time.
-func TestNothingIsHeldAfterEndOfContext(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
-		other, m := newLocker(t, s.Client(t), nil).Mutex("x"), locks.Mutex("x")
-		for kind, acquire := range map[string]lock.AcquireFunc{
-			"Lock": m.Lock, "RLock": locks.RWMutex("x").RLock, "All": lock.All(m, locks.Mutex("y")), "Majority": lock.Majority(m),
-		} {
-			for n := range int32(30) {
-				held := mustLock(t, other)
-				time.AfterFunc(20*time.Millisecond, func() { _ = held.Release(ctx) })
-				ctx := &impatient{}
-				ctx.Context, ctx.cancel = context.WithCancel(context.Background())
-				ctx.n.Store(n)
-				lease, err := acquire(ctx)
-				if err == nil {
-					require.NoError(t, lease.Release(context.Background()))
-				}
-				redistest.Sleep(3 * time.Second)
-				require.False(t, s.Mini.Exists("lock:x"), "%s, %d: %v", kind, n, err)
-				ctx.cancel()
-			}
-		}
-	})
-}
-
-// A caller that holds a lock waits for another one. Its context ends when its lease has just expired.
-func TestWaitEndsWithOuterLease(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		locks := newLocker(t, &between{s.Client(t), func(_ context.Context, cmd redis.Cmder, send func() error) error {
-			err := send()
-			if cmd.Args()[1] == "lock:a" {
-				redistest.Sleep(950 * time.Millisecond) // so that the lease expires before it has a timer
-			}
-			return err
-		}}, &lock.Options{TTL: time.Second, NoRenew: true})
-		require.NoError(t, s.Mini.Set("lock:b", "another"))
-		outer := mustLock(t, locks.Mutex("a"))
-		ctx, cancel := context.WithDeadline(ctx, outer.Deadline())
-		defer cancel()
-		_, err := locks.Mutex("b").Lock(outer.Context(ctx))
-		require.ErrorIs(t, err, lock.ErrNotAcquired)
-	})
-}
-
-func TestOuterLeaseIsLostDuringWait(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, _ *redistest.Server, locks *lock.Locker) {
-		a, b := locks.Mutex("a"), locks.Mutex("b")
-		outer := mustLock(t, a)
-		mustLock(t, b)
-		time.AfterFunc(time.Second, func() { _ = a.ForceUnlock(ctx) })
-		_, err := b.Lock(outer.Context(ctx))
-		require.ErrorIs(t, err, lock.ErrLost)
-		require.ErrorIs(t, err, lock.ErrNotAcquired)
-	})
 }
 
 // between is a client with f before its network. It passes each command to f, which sends it.
@@ -334,9 +158,9 @@ func breaking(t *testing.T, fn func(t *testing.T, c *breakable, locks, sound *lo
 	})
 }
 
-// isOutage requires an error that names the outage. It must not look like a result of a working
+// requireOutage requires an error that names the outage. It must not look like a result of a working
 // Redis, or like the end of the caller's context.
-func isOutage(t *testing.T, err error, outage, op string) {
+func requireOutage(t *testing.T, err error, outage, op string) {
 	t.Helper()
 	require.ErrorContains(t, err, outage, op)
 	for _, not := range []error{lock.ErrNotAcquired, lock.ErrLost, redis.Nil, context.DeadlineExceeded, context.Canceled} {
@@ -374,7 +198,7 @@ func TestCallsDuringOutage(t *testing.T) {
 					}
 				}
 				began = time.Now()
-				isOutage(t, run(ctx), outage, op)
+				requireOutage(t, run(ctx), outage, op)
 				require.LessOrEqual(t, time.Since(began), 10*time.Second, "%s returns within the TTL", op)
 			}
 		})
@@ -411,42 +235,13 @@ func TestWaitDuringOutage(t *testing.T) {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			require.NotErrorIs(t, err, lock.ErrNotAcquired, "nobody knows if it is held")
 			for range waiters {
-				isOutage(t, <-got, outage, "Lock")
+				requireOutage(t, <-got, outage, "Lock")
 			}
 			require.InDelta(t, 10*time.Second, time.Since(began), float64(3*time.Second), "all at once")
 			c.fault.Store(nil)
 			require.NoError(t, lease.Release(ctx))
 		})
 	}
-}
-
-// The context of a request often ends while its lock is being released.
-func TestReleaseContinuesAfterEndOfContext(t *testing.T) {
-	t.Parallel()
-	breaking(t, func(t *testing.T, c *breakable, locks, sound *lock.Locker) {
-		lease := mustLock(t, locks.Mutex("x"))
-		c.fault.Store(&down)
-		require.ErrorIs(t, lease.Release(short(t, 50*time.Millisecond)), context.DeadlineExceeded)
-		c.fault.Store(nil)
-		redistest.Sleep(time.Second)
-		mustLock(t, sound.Mutex("x"))
-		require.NoError(t, lease.Release(ctx))
-	})
-}
-
-func TestReleaseAfterLossNamesOutage(t *testing.T) {
-	t.Parallel()
-	breaking(t, func(t *testing.T, c *breakable, locks, _ *lock.Locker) {
-		lease := mustLock(t, locks.Mutex("x"))
-		c.fault.Store(&down)
-		<-lease.Context(ctx).Done()
-		for range 2 {
-			err := lease.Release(ctx)
-			require.ErrorIs(t, err, lock.ErrLost)
-			require.ErrorIs(t, err, syscall.ECONNREFUSED)
-			redistest.OneLine(t, err)
-		}
-	})
 }
 
 // A server without free memory refuses new locks. Those that are held work as before.
@@ -466,40 +261,11 @@ func TestFullMemory(t *testing.T) {
 
 	require.NoError(t, lease.Extend(ctx, time.Minute))
 	lease = must(t)(locks.Mutex("x").Adopt(ctx, lease.Token()))
-	isLeft(t, time.Minute, c.PTTL(ctx, key("x")).Val())
+	requireTTL(t, time.Minute, c.PTTL(ctx, key("x")).Val())
 	require.NoError(t, lease.Release(ctx))
 	require.NoError(t, (<-got).Release(ctx))
 	_, err = locks.Mutex("x").TryLock(ctx)
 	require.ErrorContains(t, err, "OOM")
-}
-
-// Cleaning up must not pile up goroutines while Redis hangs.
-func TestCleanUpsAreLimited(t *testing.T) {
-	t.Parallel()
-	breaking(t, func(t *testing.T, c *breakable, locks, _ *lock.Locker) {
-		c.fault.Store(&silent)
-		for range 300 {
-			_, err := locks.Mutex(uuid.NewString()).TryLock(short(t, time.Millisecond))
-			require.ErrorIs(t, err, context.DeadlineExceeded)
-		}
-		require.LessOrEqual(t, c.running.Load(), int32(100))
-	})
-}
-
-// Time in a bubble of package synctest stops while a goroutine waits for a sync.Mutex.
-func TestConcurrentReleasesInBubble(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		lease := mustLock(t, newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-			time.Sleep(100 * time.Millisecond)
-			return send()
-		}}, nil).Mutex("x"))
-		var both sync.WaitGroup
-		for range 2 {
-			both.Go(func() { require.NoError(t, lease.Release(ctx)) })
-		}
-		both.Wait()
-	})
 }
 
 // recording keeps what a client has sent, so that a test can send it again later.
@@ -576,7 +342,7 @@ func TestLateRequestsShortenNothing(t *testing.T) {
 			for _, again := range requests {
 				again()
 			}
-			isLeft(t, time.Hour, s.Client(t).PTTL(ctx, key(name)).Val(), kind)
+			requireTTL(t, time.Hour, s.Client(t).PTTL(ctx, key(name)).Val(), kind)
 			require.NoError(t, lease.Release(ctx), kind)
 			r.take()
 		}
@@ -599,51 +365,6 @@ func late(c *redis.Client) redispatterns.Client {
 		cmd.SetErr(os.ErrDeadlineExceeded)
 		return os.ErrDeadlineExceeded
 	}}
-}
-
-func TestLateAcquisitionIsReleased(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		_, err := newLocker(t, late(s.Client(t)), &lock.Options{TTL: time.Hour}).Mutex("x").TryLock(short(t, 50*time.Millisecond))
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		redistest.Sleep(200 * time.Millisecond)
-		require.True(t, s.Mini.Exists("lock:x"), "the request has arrived after the clean-up")
-		redistest.Sleep(2 * time.Second)
-		require.False(t, s.Mini.Exists("lock:x"))
-	})
-}
-
-func TestLateAdoptionIsUndone(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
-		lease := mustLock(t, locks.Mutex("x"))
-		m := newLocker(t, late(s.Client(t)), nil).Mutex("x")
-		_, err := m.Adopt(short(t, 50*time.Millisecond), lease.Token())
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		redistest.Sleep(3 * time.Second)
-		require.Equal(t, lease.Token(), owner(t, s.Client(t), "x"))
-		must(t)(m.Adopt(ctx, lease.Token()))
-	})
-}
-
-// The reply to Extend arrives after the end of the lease.
-func TestLateExtensionIsReleased(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		var slow atomic.Bool
-		lease := mustLock(t, newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-			err := send()
-			if slow.Load() {
-				time.Sleep(3 * time.Second)
-			}
-			return err
-		}}, &lock.Options{TTL: 2 * time.Second, NoRenew: true}).Mutex("x"))
-		slow.Store(true)
-		require.Error(t, lease.Extend(ctx, time.Hour))
-		slow.Store(false)
-		redistest.Sleep(5 * time.Second)
-		require.False(t, s.Mini.Exists("lock:x"), "it would be held for an hour for nobody")
-	})
 }
 
 // Redis refuses new connections for a moment. The lock is still held.
@@ -682,43 +403,6 @@ func TestRefusedConnectionIsNoLoss(t *testing.T) {
 	})
 }
 
-// Redis fails while a caller that holds one lock waits for another.
-func TestOuterLeaseIsLostInAnOutage(t *testing.T) {
-	t.Parallel()
-	for outage, fault := range outages {
-		breaking(t, func(t *testing.T, c *breakable, locks, sound *lock.Locker) {
-			mustLock(t, sound.Mutex("b"))
-			outer := mustLock(t, locks.Mutex("a"))
-			time.AfterFunc(5*time.Second, func() { c.fault.Store(fault) })
-			_, err := locks.Mutex("b").Lock(outer.Context(ctx))
-			require.ErrorIs(t, err, context.Canceled, outage)
-			require.NotErrorIs(t, err, lock.ErrNotAcquired, "%s: nobody knows if it is held", outage)
-		})
-	}
-}
-
-// Callers of a busy lock give up while Redis hangs. Closing the Locker does not take longer for each of them.
-func TestCloseAfterManyGaveUpInAnOutage(t *testing.T) {
-	t.Parallel()
-	breaking(t, func(t *testing.T, c *breakable, locks, others *lock.Locker) {
-		mustLock(t, others.Mutex("x"))
-		go func() { _, _ = locks.Mutex("x").Lock(ctx) }()
-		redistest.Sleep(100 * time.Millisecond)
-		c.fault.Store(&silent)
-		var all sync.WaitGroup
-		for range 100 {
-			for range 50 {
-				all.Go(func() { _, _ = lock.Within(200*time.Millisecond, locks.Mutex("x").Lock)(ctx) })
-			}
-			redistest.Sleep(100 * time.Millisecond)
-		}
-		all.Wait()
-		began := time.Now()
-		require.NoError(t, locks.Close())
-		require.LessOrEqual(t, time.Since(began), 8*time.Second)
-	})
-}
-
 // Redis hangs, so nobody knows whether the lock is still held.
 func TestNewCallersInAnOutage(t *testing.T) {
 	t.Parallel()
@@ -732,21 +416,5 @@ func TestNewCallersInAnOutage(t *testing.T) {
 			require.Error(t, err)
 			require.NotErrorIs(t, err, lock.ErrNotAcquired)
 		}
-	})
-}
-
-func TestCloseDuringAnAdoption(t *testing.T) {
-	t.Parallel()
-	virtual(t, nil, func(t *testing.T, s *redistest.Server, others *lock.Locker) {
-		lease := mustLock(t, others.Mutex("x"))
-		var locks *lock.Locker
-		locks = newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-			err := send()
-			_ = locks.Close()
-			return err
-		}}, nil)
-		_, err := locks.Mutex("x").Adopt(ctx, lease.Token())
-		require.ErrorIs(t, err, lock.ErrClosed)
-		must(t)(others.Mutex("x").Adopt(ctx, lease.Token()))
 	})
 }

@@ -28,7 +28,7 @@ func TestFenceGrows(t *testing.T) {
 		first := next()
 		require.WithinDuration(t, now, time.UnixMicro(first), redistest.Patience, "about the server's time")
 		require.Greater(t, next(), first)
-		isLeft(t, 24*time.Hour, c.PTTL(ctx, fenceKey(name)).Val())
+		requireTTL(t, 24*time.Hour, c.PTTL(ctx, fenceKey(name)).Val())
 
 		require.NoError(t, c.Del(ctx, fenceKey(name)).Err()) // as an eviction or an outdated replica does
 		s.Advance(t, time.Millisecond)

@@ -2,7 +2,6 @@ package lock
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -41,22 +40,6 @@ func (l *Lease) Context(parent context.Context) context.Context {
 		return ctx
 	}
 	return l.impl.newContext(parent, l.impl)
-}
-
-// errNoFence is returned by Fence for leases that are not those of a mutex.
-var errNoFence = errors.New("lock: only the lease of a mutex has a fence")
-
-// Fence returns a fencing token: a number above that of every earlier lease of the mutex.
-// Send it with each write, and let the database reject numbers lower than the highest
-// it has seen.
-//
-// The first call contacts Redis. It returns ErrLost if the lease was lost. Leases of
-// readers, semaphores, All and Majority have no fence: for them it returns an error.
-func (l *Lease) Fence(ctx context.Context) (int64, error) {
-	if l.isZero() {
-		return 0, ErrLost
-	}
-	return l.impl.fence(ctx)
 }
 
 // Release releases the lock. It also works if ctx is done. It returns ErrLost if the

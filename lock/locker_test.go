@@ -2,8 +2,6 @@ package lock_test
 
 import (
 	"context"
-	"math"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,27 +12,6 @@ import (
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 )
-
-func TestBadOptions(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	for want, opts := range map[string]*lock.Options{
-		"lock: new: Options.TTL is -1ns, must be at least 1ms": {TTL: -1},
-		"Options.TTL is 999.999µs":                             {TTL: time.Millisecond - 1},
-		"Options.TTL is 2562047h":                              {TTL: math.MaxInt64},
-		"Options.MaxHold is -1ns, must not be negative":        {MaxHold: -1},
-		"Options.Replicas is -1, must not be negative":         {Replicas: -1},
-		"must be empty with Options.NoPrefix":                  {Prefix: "a:", NoPrefix: true},
-		"Options.Label has 1025 bytes":                         {Label: strings.Repeat("x", 1025)},
-		`the prefix "a{b:" has a { but no {tag}`:               {Prefix: "a{b:"},
-	} {
-		_, err := lock.New(c, opts)
-		require.ErrorContains(t, err, want)
-	}
-	_, err := lock.New(nil, nil)
-	require.EqualError(t, err, "lock: new: the client is nil")
-	newLocker(t, c, &lock.Options{Prefix: "{app}:"})
-}
 
 func TestCloseEndsLeasesAndWaits(t *testing.T) {
 	t.Parallel()

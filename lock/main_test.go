@@ -89,8 +89,8 @@ func operations(l *lock.Locker, name string) map[string]func(context.Context) er
 	return all
 }
 
-// refused requires that another holder has the lock.
-func refused(t testing.TB, acquire lock.AcquireFunc) {
+// requireNotAcquired requires that another holder has the lock.
+func requireNotAcquired(t testing.TB, acquire lock.AcquireFunc) {
 	t.Helper()
 	lease, err := acquire(ctx)
 	require.Nil(t, lease)
@@ -148,8 +148,8 @@ func waiting(t *testing.T, c *redis.Client, acquire lock.AcquireFunc, name strin
 	return got
 }
 
-// isLeft requires that most of a time is left, since a slow machine uses up some of it.
-func isLeft(t testing.TB, of, got time.Duration, what ...any) {
+// requireTTL requires that most of a time is left, since a slow machine uses up some of it.
+func requireTTL(t testing.TB, of, got time.Duration, what ...any) {
 	t.Helper()
 	require.LessOrEqual(t, got, of, what...)
 	require.Greater(t, got, of/2, what...)

@@ -26,9 +26,9 @@ func TestTryLock(t *testing.T) {
 		require.Equal(t, name, lease.Name())
 		require.True(t, lease.Held())
 		require.Equal(t, lease.Token(), owner(t, c, name))
-		isLeft(t, 10*time.Second, c.PTTL(ctx, key(name)).Val())
+		requireTTL(t, 10*time.Second, c.PTTL(ctx, key(name)).Val())
 
-		refused(t, newLocker(t, c, nil).Mutex(name).TryLock)
+		requireNotAcquired(t, newLocker(t, c, nil).Mutex(name).TryLock)
 		_, err := m.TryLock(ctx)
 		require.EqualError(t, err, fmt.Sprintf("lock: acquire %q: not acquired", name))
 
@@ -90,7 +90,7 @@ func TestStatus(t *testing.T) {
 		got := waiting(t, c, newLocker(t, c, nil).Mutex(name).Lock, name, 1)
 		status, err = m.Status(ctx)
 		require.NoError(t, err)
-		isLeft(t, 10*time.Second, status.TTL)
+		requireTTL(t, 10*time.Second, status.TTL)
 		status.TTL = 0
 		require.Equal(t, lock.Status{Holders: 1, Holder: lease.ID(), Waiters: 1, Label: hostAndPID(t), Held: true}, status)
 		require.NoError(t, lease.Release(ctx))
@@ -105,7 +105,7 @@ func TestLockOfAnotherProgram(t *testing.T) {
 		m := newLocker(t, c, &lock.Options{Prefix: "app:lock:"}).Mutex(name)
 		for _, value := range []string{"by hand", ""} {
 			require.NoError(t, c.Set(ctx, "app:lock:"+name, value, 0).Err())
-			refused(t, m.TryLock)
+			requireNotAcquired(t, m.TryLock)
 			status, err := m.Status(ctx)
 			require.NoError(t, err)
 			require.Equal(t, 1, status.Holders)
@@ -137,28 +137,6 @@ func TestForceUnlock(t *testing.T) {
 	})
 }
 
-func TestAdopt(t *testing.T) {
-	t.Parallel()
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c, name := s.Client(t), redistest.ID()
-		first := mustLock(t, newLocker(t, c, &lock.Options{NoRenew: true}).Mutex(name))
-		fence := fenceOf(t, first)
-		m := newLocker(t, c, nil).Mutex(name)
-		for _, token := range []string{uuid.NewString(), "readers", "permits", "done"} {
-			_, err := m.Adopt(ctx, token)
-			require.ErrorIs(t, err, lock.ErrLost, token)
-		}
-		second := must(t)(m.Adopt(ctx, first.Token()))
-		require.Greater(t, fenceOf(t, second), fence, "a database can reject the previous holder")
-		require.Equal(t, second.Token(), owner(t, c, name))
-		_, err := m.Adopt(ctx, first.Token())
-		require.ErrorIs(t, err, lock.ErrLost, "only one call succeeds")
-		require.ErrorIs(t, first.Release(ctx), lock.ErrLost)
-		isLeft(t, 10*time.Second, c.PTTL(ctx, key(name)).Val())
-		require.NoError(t, second.Release(ctx))
-	})
-}
-
 func TestHolderLearnsOfLossAtOnce(t *testing.T) {
 	t.Parallel()
 	virtual(t, &lock.Options{TTL: time.Hour}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
@@ -178,5 +156,20 @@ func TestHolderLearnsOfLossAtOnce(t *testing.T) {
 			take(acquire, func(string) error { return operator.ForceUnlock(ctx) })
 		}
 		take(locks.Mutex("x").Lock, func(token string) error { _, err := operator.Adopt(ctx, token); return err })
+	})
+}
+
+// The next holder would lose the lock if the command were repeated.
+func TestForceUnlockIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		p := s.Proxy(t)
+		m := newLocker(t, p.Client(t), nil).Mutex(redistest.ID())
+		require.NoError(t, m.ForceUnlock(ctx))
+		lease := mustLock(t, m)
+		p.CloseAfter(1, "evalsha")
+		require.Error(t, m.ForceUnlock(ctx), "the outcome is unknown")
+		require.Equal(t, 1, p.Hits())
+		require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
 	})
 }

@@ -473,7 +473,7 @@ func TestWaiterPollsFastOnlyBehindAnotherLibrary(t *testing.T) {
 		}
 		mustLock(t, holder.Mutex("job"))
 		n.Reset()
-		refused(t, lock.Within(5*time.Second, m.Lock))
+		requireNotAcquired(t, lock.Within(5*time.Second, m.Lock))
 		require.Less(t, n.Trips(), 12)
 	})
 }

@@ -89,7 +89,7 @@ func TestResultOfLateWork(t *testing.T) {
 		require.ErrorIs(t, got.err, lock.ErrLost)
 		got = ask(o, "unstored", "late", func() { c.fault.Store(&down) })
 		require.True(t, got.called)
-		isOutage(t, got.err, "connection refused", "Result")
-		isOutage(t, o.Forget(ctx, "overtaken"), "connection refused", "Forget")
+		requireOutage(t, got.err, "connection refused", "Result")
+		requireOutage(t, o.Forget(ctx, "overtaken"), "connection refused", "Forget")
 	})
 }

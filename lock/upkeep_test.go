@@ -33,18 +33,3 @@ func TestIdleLockerOwnsNothing(t *testing.T) {
 		}
 	})
 }
-
-func TestFailedReleaseIsRetriedAfterLongOutage(t *testing.T) {
-	t.Parallel()
-	for _, fault := range outages {
-		breaking(t, func(t *testing.T, c *breakable, locks, others *lock.Locker) {
-			lease := mustLock(t, locks.Mutex("x").WithTTL(time.Hour))
-			c.fault.Store(fault)
-			require.Error(t, lease.Release(ctx))
-			redistest.Sleep(time.Minute)
-			c.fault.Store(nil)
-			redistest.Sleep(6 * time.Second)
-			mustLock(t, others.Mutex("x"))
-		})
-	}
-}

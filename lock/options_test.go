@@ -1,6 +1,7 @@
 package lock_test
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -11,38 +12,12 @@ import (
 	"github.com/redispatterns/redispatterns/lock"
 )
 
-func TestLongNames(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	locks, n, longest := newLocker(t, c, nil), redistest.Count(c), strings.Repeat("é", 32<<10)
-	isShort := func(err error, want string) {
-		t.Helper()
-		require.ErrorContains(t, err, want)
-		require.Less(t, len(err.Error()), 400)
-	}
-	for name, want := range map[string]string{longest + "x": "must have at most 65536", "~" + longest[2:]: "begins with ~"} {
-		for _, run := range operations(locks, name) {
-			isShort(run(ctx), want)
-		}
-	}
-	_, err := locks.Once("job", time.Hour).Do(ctx, longest+"x", nil)
-	isShort(err, "the ID has 65537 bytes")
-	_, err = locks.Once(longest+"x", time.Hour).Do(ctx, "1", nil)
-	isShort(err, "the name has 65537 bytes")
-	require.Zero(t, n.Trips())
-
-	require.True(t, did(t, locks.Once("job", time.Hour), longest, nil))
-	mustLock(t, locks.Mutex(longest))
-	_, err = locks.Mutex(longest).TryLock(ctx)
-	isShort(err, "not acquired")
-}
-
 func TestNoPrefixExcludesOtherLibraries(t *testing.T) {
 	t.Parallel()
 	virtual(t, &lock.Options{NoPrefix: true}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
 		c, m := s.Client(t), locks.Mutex("job")
 		require.True(t, c.SetNX(ctx, "job", "theirs", time.Hour).Val())
-		refused(t, m.TryLock)
+		requireNotAcquired(t, m.TryLock)
 		time.AfterFunc(time.Second, func() { c.Del(ctx, "job") })
 		lease := must(t)(m.Lock(short(t, 3*time.Second)))
 		require.False(t, c.SetNX(ctx, "job", "theirs", time.Hour).Val())
@@ -61,4 +36,25 @@ func TestNoPrefixOnCluster(t *testing.T) {
 	for _, permit := range permits {
 		require.NoError(t, permit.Release(ctx), "no two names share a key")
 	}
+}
+
+func TestBadOptions(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	for want, opts := range map[string]*lock.Options{
+		"lock: new: Options.TTL is -1ns, must be at least 1ms": {TTL: -1},
+		"Options.TTL is 999.999µs":                             {TTL: time.Millisecond - 1},
+		"Options.TTL is 2562047h":                              {TTL: math.MaxInt64},
+		"Options.MaxHold is -1ns, must not be negative":        {MaxHold: -1},
+		"Options.Replicas is -1, must not be negative":         {Replicas: -1},
+		"must be empty with Options.NoPrefix":                  {Prefix: "a:", NoPrefix: true},
+		"Options.Label has 1025 bytes":                         {Label: strings.Repeat("x", 1025)},
+		`the prefix "a{b:" has a { but no {tag}`:               {Prefix: "a{b:"},
+	} {
+		_, err := lock.New(c, opts)
+		require.ErrorContains(t, err, want)
+	}
+	_, err := lock.New(nil, nil)
+	require.EqualError(t, err, "lock: new: the client is nil")
+	newLocker(t, c, &lock.Options{Prefix: "{app}:"})
 }

@@ -1,13 +1,16 @@
 package lock_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 )
@@ -51,4 +54,24 @@ func TestFailingPublishIsLoggedOnce(t *testing.T) {
 	}
 	redistest.Eventually(t, func() bool { return logged(log, "PUBLISH fails in scripts") > 0 }, "it is logged")
 	require.Equal(t, 1, logged(log, "PUBLISH fails in scripts"))
+}
+
+// lateSubscriber is a client whose subscriptions begin late.
+type lateSubscriber struct{ redispatterns.Client }
+
+func (c lateSubscriber) Subscribe(ctx context.Context, channels ...string) *redis.PubSub {
+	time.Sleep(50 * time.Millisecond)
+	return c.Client.Subscribe(ctx, channels...)
+}
+
+// The message about ForceUnlock is lost, because the holder does not listen yet.
+func TestForceUnlockBeforeTheSubscription(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		lease := mustLock(t, newLocker(t, lateSubscriber{s.Client(t)}, nil).Mutex("x"))
+		require.NoError(t, locks.Mutex("x").ForceUnlock(ctx))
+		began := time.Now()
+		<-lease.Context(ctx).Done()
+		require.Less(t, time.Since(began), 100*time.Millisecond)
+	})
 }

@@ -1,0 +1,51 @@
+package lock
+
+import (
+	"context"
+	"errors"
+)
+
+// errNoFence is returned by Fence for leases that are not those of a mutex.
+var errNoFence = errors.New("lock: only the lease of a mutex has a fence")
+
+// Fence returns a fencing token: a number above that of every earlier lease of the mutex.
+// Send it with each write, and let the database reject numbers lower than the highest
+// it has seen.
+//
+// The first call contacts Redis. It returns ErrLost if the lease was lost. Leases of
+// readers, semaphores, All and Majority have no fence: for them it returns an error.
+func (l *Lease) Fence(ctx context.Context) (int64, error) {
+	if l.isZero() {
+		return 0, ErrLost
+	}
+	return l.impl.fence(ctx)
+}
+
+func (a *acquisition) fence(ctx context.Context) (int64, error) {
+	if a.spec.kind != mutex {
+		return 0, errNoFence
+	}
+	a.mu.Lock()
+	fence := a.fenceNow
+	a.mu.Unlock()
+	if fence > 0 {
+		return fence, nil
+	}
+	if !a.held() {
+		return 0, a.spec.failed("fence", a.whyEnded())
+	}
+	fence, err := a.spec.fence(ctx, &a.secret)
+	if err != nil {
+		return 0, a.spec.failed("fence", err)
+	}
+	if fence == 0 {
+		a.lose("another holder has it, or it was deleted")
+		return 0, a.spec.failed("fence", a.whyEnded())
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.fenceNow == 0 { // otherwise two calls have asked at once
+		a.fenceNow = fence
+	}
+	return a.fenceNow, nil
+}
