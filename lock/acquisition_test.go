@@ -31,6 +31,7 @@ func TestLockIsHeldAfterTheEndOfALease(t *testing.T) {
 
 // Others wait when a lease ends. They must not get the lock before it expires.
 func TestLockIsHeldAfterTheEndOfALeaseThoughOthersWait(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	for _, kind := range []string{"mutex", "reader", "permit"} {
 		virtual(t, &lock.Options{NoRenew: true, TTL: 10 * time.Minute}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {

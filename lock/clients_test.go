@@ -88,6 +88,7 @@ func everything(t *testing.T, locks *lock.Locker, name string) {
 // A cluster moves slots of locks that are in use. Every operation works, and no lock has two
 // holders.
 func TestSlotMoves(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	if redistest.Race {
 		t.Skip("go-redis 9.23 races with itself while a cluster changes")

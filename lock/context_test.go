@@ -96,6 +96,7 @@ func TestContextChecksClock(t *testing.T) {
 }
 
 func TestNestedContextsDoNotDeadlock(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	locks := newLocker(t, redistest.Mini(t).Client(t), nil)
 	for i := range 100 {

@@ -96,6 +96,7 @@ func TestRoundTrips(t *testing.T) {
 }
 
 func TestCosts(t *testing.T) {
+	redistest.Slow(t)
 	for _, cost := range costs {
 		t.Run(cost.op, func(t *testing.T) {
 			c := redistest.Real(t).Client(t, func(o *redis.Options) { o.ContextTimeoutEnabled = true })
@@ -161,6 +162,7 @@ func renewMany(t *testing.T, s *redistest.Server, many int) {
 // A thousand callers wait for one lock, or for a thousand. This test is not parallel, because it
 // counts the goroutines of the process.
 func TestThousandWaiters(t *testing.T) {
+	redistest.Slow(t)
 	const many = 1000
 	for names, standing := range map[int]int{1: 100, many: 1} { // standing is the length of each queue in Redis
 		s, _ := redistest.Own(t)

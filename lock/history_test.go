@@ -132,6 +132,7 @@ func (p *child) acquired() int {
 // and replies, scripts and subscriptions get lost. There must never be too many holders, and fences
 // must grow.
 func TestHistory(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	s, _ := redistest.Own(t)
 	p, c := s.Proxy(t), s.Client(t)

@@ -346,6 +346,7 @@ func TestPollInLastMillisecond(t *testing.T) {
 
 // Processes that began to wait together, as after a restart, must not poll together forever.
 func TestLongWait(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	virtual(t, &lock.Options{TTL: time.Hour}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
 		const processes = 20

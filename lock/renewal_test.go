@@ -254,6 +254,7 @@ func TestLossIsNoticedWithoutRenewal(t *testing.T) {
 
 // A lease is renewed while its slot moves, though some keys of its lock do not exist.
 func TestRenewalWhileASlotMoves(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
 	cluster := redistest.OwnCluster(t, 3, time.Minute)
 	tag := "{" + redistest.ID() + "}"
