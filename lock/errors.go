@@ -72,3 +72,32 @@ func truncate(text string, limit int) string {
 	}
 	return strings.ToValidUTF8(text[:limit], "?") + "..."
 }
+
+// These errors stand last, and not in deprecated.go, because go doc lists variables by file.
+
+var (
+	// ErrInvalidName matches the error for a name that no lock can have.
+	//
+	// Deprecated: Check names against the rules of Locker.Mutex.
+	ErrInvalidName = errors.New("lock: invalid name")
+
+	// ErrNotReplicated matches the error of an acquisition that too few replicas confirmed.
+	//
+	// Deprecated: Treat it like any other failure of Redis.
+	ErrNotReplicated = errors.New("lock: not replicated")
+
+	// ErrNoQuorum matches the error of Majority if too many servers failed.
+	//
+	// Deprecated: Treat it like any other failure of Redis.
+	ErrNoQuorum = errors.New("lock: no quorum")
+
+	// ErrUnknown matches the error of a ForceUnlock that got no reply.
+	//
+	// Deprecated: Call Mutex.Status after any error of ForceUnlock.
+	ErrUnknown = errors.New("lock: outcome unknown")
+
+	// ErrUnsupported matches the error of New if Options.Replicas does not work with the client.
+	//
+	// Deprecated: Treat it like any other error of New.
+	ErrUnsupported = errors.New("lock: not supported by this locker")
+)
