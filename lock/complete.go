@@ -26,6 +26,7 @@ func (a *acquisition) complete(keep time.Duration, own outcome) (outcome, error)
 		}
 		return first, nil
 	}
+	isOutage := !rediscall.IsFinal(err)
 	err = a.spec.failed("complete", err)
 	a.spec.locker.warn(a.ctx, "lock: finished work was not recorded, it may be done again", err)
 	if errors.Is(err, ErrLost) {
@@ -36,7 +37,7 @@ func (a *acquisition) complete(keep time.Duration, own outcome) (outcome, error)
 	}
 	a.unsure = true // the reply may have been lost, and then the lock is not held any more
 	a.report(Event{Kind: Failed, Err: err})
-	if !rediscall.IsFinal(err) { // the caller must not wait through the outage again, for the release
+	if isOutage { // the caller must not wait through the outage again, for the release
 		a.advance(phaseAbandoned, phaseReleasing, phaseClosed)
 		a.spec.releaseLater(a.ctx, false, &a.secret)
 	}
