@@ -1,5 +1,6 @@
 // Nightly writes a report at 03:00, once, however many replicas run. If the replica that does it
-// crashes, another one takes over. It needs a Redis on localhost.
+// crashes, another one takes over. After a failure, also of Redis, each tries again every minute. It
+// needs a Redis on localhost.
 package main
 
 import (
@@ -38,17 +39,30 @@ func runNightly(ctx context.Context, reports *lock.Once, write func(context.Cont
 		if !next.After(now) {
 			next = next.AddDate(0, 0, 1)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, time.Until(next)) {
 			return
-		case <-time.After(time.Until(next)):
 		}
-		called, err := reports.Do(ctx, next.Format(time.DateOnly), write)
-		if err != nil {
+		for time.Since(next) < 20*time.Hour { // and then the next report has priority
+			called, err := reports.Do(ctx, next.Format(time.DateOnly), write)
+			if err == nil {
+				slog.InfoContext(ctx, "the report is written", "by this replica", called)
+				break
+			}
 			slog.ErrorContext(ctx, "report", "err", err)
-			continue
+			if !sleep(ctx, time.Minute) {
+				return
+			}
 		}
-		slog.InfoContext(ctx, "the report is written", "by this replica", called)
+	}
+}
+
+// sleep waits for d, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
 }
 

@@ -2,43 +2,64 @@ package main
 
 import (
 	"context"
-	"net"
+	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/lock"
+	"github.com/redispatterns/redispatterns/memredis"
 )
 
 // In a synctest bubble time passes as soon as all goroutines wait, so a night takes a moment.
 func TestOneReplicaWritesTheReport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := miniredis.NewMiniRedis()
-		server.ClockTTL(true)
-		ctx, cancel := context.WithCancel(t.Context())
-		reports := 0
-		for range 3 {
-			rdb := redis.NewClient(&redis.Options{
-				Addr:   "127.0.0.1:6379",
-				Dialer: func(context.Context, string, string) (net.Conn, error) { return server.Dial() },
+	for name, test := range map[string]struct {
+		outage   time.Duration // It begins before 03:00.
+		failures int32
+	}{
+		"all is well":         {},
+		"Redis is down":       {outage: 2 * time.Hour},
+		"every replica fails": {failures: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				for time.Now().Hour() != 2 {
+					time.Sleep(time.Hour)
+				}
+				rdb := memredis.New()
+				defer rdb.Close()
+				rdb.SetDown(true)
+				ctx, cancel := context.WithCancel(t.Context())
+				var replicas sync.WaitGroup
+				var attempts, reports atomic.Int32
+				for range 3 {
+					locks, err := lock.New(rdb, nil)
+					require.NoError(t, err)
+					defer locks.Close()
+					replicas.Go(func() {
+						runNightly(ctx, locks.Once("report", 48*time.Hour), func(context.Context) error {
+							time.Sleep(10 * time.Second)
+							if attempts.Add(1) <= test.failures {
+								return errors.New("the database is unavailable")
+							}
+							reports.Add(1)
+							return nil
+						})
+					})
+				}
+				time.Sleep(test.outage)
+				rdb.SetDown(false)
+				time.Sleep(12 * time.Hour)
+				require.EqualValues(t, 1, reports.Load())
+				time.Sleep(24 * time.Hour)
+				require.EqualValues(t, 2, reports.Load())
+				cancel()
+				replicas.Wait()
 			})
-			defer rdb.Close()
-			locks, err := lock.New(rdb, nil)
-			require.NoError(t, err)
-			defer locks.Close()
-			go runNightly(ctx, locks.Once("report", 48*time.Hour), func(context.Context) error {
-				time.Sleep(10 * time.Second)
-				reports++
-				return nil
-			})
-		}
-		time.Sleep(24*time.Hour + 30*time.Minute) // 03:00 comes once, in every time zone
-		cancel()
-		synctest.Wait()
-		require.Equal(t, 1, reports)
-	})
+		})
+	}
 }

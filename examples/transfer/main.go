@@ -38,14 +38,17 @@ func main() {
 }
 
 func (b bank) transfer(ctx context.Context, from, to string, amount int64) error {
+	if amount <= 0 {
+		return errors.New("the amount must be positive")
+	}
 	both := lock.All(b.locks.Mutex("account:"+from), b.locks.Mutex("account:"+to))
 	return lock.Do(ctx, lock.Within(5*time.Second, both), func(ctx context.Context, _ *lock.Lease) error {
+		ctx = context.WithoutCancel(ctx) // a canceled step may still take effect, so finish both
 		if err := b.accounts.Withdraw(ctx, from, amount); err != nil {
 			return err
 		}
 		if err := b.accounts.Deposit(ctx, to, amount); err != nil {
-			// Give the money back, even if the lock was lost.
-			return errors.Join(err, b.accounts.Deposit(context.WithoutCancel(ctx), from, amount))
+			return errors.Join(err, b.accounts.Deposit(ctx, from, amount)) // give the money back
 		}
 		return nil
 	})

@@ -45,11 +45,12 @@ func (re receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "bad request", http.StatusBadRequest)
 		return
 	}
-	_, err := re.events.Do(r.Context(), e.ID, func(ctx context.Context) error {
-		return re.handle(ctx, e)
-	})
+	// If the sender's timeout canceled the work, no delivery of a slow event would ever finish.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), time.Minute)
+	defer cancel()
+	_, err := re.events.Do(ctx, e.ID, func(ctx context.Context) error { return re.handle(ctx, e) })
 	if err != nil {
-		slog.ErrorContext(r.Context(), "webhook", "event", e.ID, "err", err)
+		slog.ErrorContext(ctx, "webhook", "event", e.ID, "err", err)
 		http.Error(w, "deliver it again", http.StatusServiceUnavailable)
 	}
 }

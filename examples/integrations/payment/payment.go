@@ -24,7 +24,7 @@ var errNotPending = errors.New("the payment has been made, or another process is
 type payments struct {
 	locks  *lock.Locker
 	db     *sql.DB
-	charge func(ctx context.Context, amount int64, idempotencyKey string) error
+	charge func(ctx context.Context, amount int64, idempotencyKey string) error // It has its own timeout.
 }
 
 func (p payments) capture(ctx context.Context, id string) error {
@@ -38,14 +38,12 @@ func (p payments) capture(ctx context.Context, id string) error {
 		if err != nil {
 			return err
 		}
-		// The provider cannot check a fence. It checks an idempotency key, which belongs to the
-		// payment.
-		if err := p.charge(ctx, amount, "payment-"+id); err != nil {
+		// From here on money may move, so finish even if the client hangs up or the lock is lost.
+		ctx = context.WithoutCancel(ctx)
+		if err := p.charge(ctx, amount, "payment-"+id); err != nil { // the idempotency key
 			return err
 		}
-		// The money has moved, so record it even if the lock was lost.
-		const paid = `UPDATE payments SET status = 'paid' WHERE id = $1 AND fence = $2`
-		_, err = p.db.ExecContext(context.WithoutCancel(ctx), paid, id, fence)
+		_, err = p.db.ExecContext(ctx, `UPDATE payments SET status = 'paid' WHERE id = $1 AND fence = $2`, id, fence)
 		return err
 	})
 }

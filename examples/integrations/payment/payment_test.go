@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/alicebob/miniredis/v2"
@@ -76,4 +78,33 @@ func TestHolderThatWasPaused(t *testing.T) {
 	require.NoError(t, err)
 	_, err = p.claim(ctx, "7", old)
 	require.ErrorIs(t, err, errNotPending)
+}
+
+func TestClientHangsUpDuringTheCharge(t *testing.T) {
+	t.Parallel()
+	p := newPayments(t)
+	ctx, hangUp := context.WithCancel(t.Context())
+	defer hangUp()
+	p.charge = func(ctx context.Context, _ int64, _ string) error {
+		hangUp()
+		return ctx.Err()
+	}
+	require.NoError(t, p.capture(ctx, "7"))
+	require.ErrorIs(t, p.capture(t.Context(), "7"), errNotPending)
+}
+
+func TestConcurrentCaptures(t *testing.T) {
+	t.Parallel()
+	p := newPayments(t)
+	var charges atomic.Int32
+	p.charge = func(context.Context, int64, string) error {
+		charges.Add(1)
+		return nil
+	}
+	var all sync.WaitGroup
+	for range 5 {
+		all.Go(func() { _ = p.capture(t.Context(), "7") })
+	}
+	all.Wait()
+	require.EqualValues(t, 1, charges.Load())
 }

@@ -5,16 +5,14 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"log"
 
 	_ "github.com/ncruces/go-sqlite3/driver" // SQLite without cgo
 	_ "github.com/ncruces/go-sqlite3/embed"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns/lock"
+	"github.com/redispatterns/redispatterns/memredis"
 )
-
-// addr is the address of Redis.
-var addr string
 
 // schema adds the column for the fence to a table. The statements work in PostgreSQL and SQLite.
 const schema = `
@@ -54,7 +52,7 @@ ON CONFLICT (id) DO UPDATE SET body = excluded.body, fence = excluded.fence WHER
 `
 
 func Example() {
-	rdb := redis.NewClient(&redis.Options{Addr: addr})
+	rdb := memredis.New() // in production: redispatterns.Connect
 	defer rdb.Close()
 	locks, _ := lock.New(rdb, nil)
 	defer locks.Close()
@@ -79,14 +77,15 @@ func Example() {
 		}
 		return write(ctx, db, "7", body+", revised", fence)
 	})
-	fmt.Println(err)
+	if err != nil {
+		log.Fatal(err)
+	}
 	fmt.Println(write(ctx, db, "7", "written too late", old))
 
 	var body string
 	_ = db.QueryRowContext(ctx, `SELECT body FROM documents WHERE id = '7'`).Scan(&body)
 	fmt.Println(body)
 	// Output:
-	// <nil>
 	// a later holder has been here, or the document does not exist
 	// draft, revised
 }

@@ -10,22 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
-func TestMain(m *testing.M) {
-	examples := miniredis.NewMiniRedis()
-	examples.ClockTTL(true)
-	if err := examples.Start(); err != nil {
-		panic(err)
-	}
-	addr = examples.Addr()
-	redistest.Main(m)
-}
+func TestMain(m *testing.M) { redistest.Main(m) }
 
 // documents returns a database with document "7".
 func documents(t *testing.T) *sql.DB {
