@@ -152,3 +152,18 @@ func TestUntaggedState(t *testing.T) {
 		}
 	})
 }
+
+// A refund has made the debt small again, but the bucket still is the larger one, and keeps its rate.
+func TestDowngradeAfterARefundedOverdraft(t *testing.T) {
+	withPlans(t, func(t *testing.T, l *ratelimit.Limiter, p *plan) {
+		if !strings.Contains(t.Name(), "bucket") {
+			return
+		}
+		p.set(withBurst(ratelimit.PerHour(10), 20))
+		r := take(t, l, "u", 1)
+		require.NoError(t, r.SetCost(ctx, 21))
+		require.NoError(t, r.SetCost(ctx, 10))
+		p.set(withBurst(ratelimit.PerHour(20), 10))
+		require.Equal(t, 6*time.Minute, take(t, l, "u", 1).RetryAfter)
+	})
+}

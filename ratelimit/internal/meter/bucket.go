@@ -17,6 +17,10 @@ type Bucket struct {
 	limit quota.Limit
 	taken int64   // Tokens were last taken at this time.
 	debt  float64 // This much was missing then, in the units of the limit's Rate.
+
+	// deepSince is when the debt came to exceed the bucket or one period, or 0 if it has not since tokens
+	// were last taken. Only such a debt could block a smaller limit for more than a period.
+	deepSince int64
 }
 
 // FullBucket returns the bucket of a key that has used nothing.
@@ -35,7 +39,8 @@ func (b Bucket) Status(limit quota.Limit, n int, now int64) Status {
 // Take returns the bucket without n tokens, under the caller's limit.
 func (b Bucket) Take(limit quota.Limit, n int, now, at int64) Bucket {
 	r := RateOf(limit)
-	return Bucket{limit, now, max(b.debtUnder(limit, now), r.refill(at-now)) + r.debtOf(n)}
+	debt := max(b.debtUnder(limit, now), r.refill(at-now)) + r.debtOf(n)
+	return Bucket{limit: limit, taken: now, debt: debt}.noteDepth(now)
 }
 
 // Correct changes the cost of earlier events. It gives nothing back that has been refilled since.
@@ -44,7 +49,7 @@ func (b Bucket) Correct(limit quota.Limit, by int, now, at int64) Bucket {
 	if by > 0 || (b.debtAt(now) > 0 && r.refill(now-at) < r.debtOf(limit.Size())) {
 		b.debt = min(b.debt+r.debtOf(by), quota.MaxEvents)
 	}
-	return b
+	return b.noteDepth(now)
 }
 
 // Upgrade moves a bucket that denies n tokens to the caller's limit, if that pays off the debt sooner.
@@ -61,18 +66,28 @@ func (b Bucket) Upgrade(limit quota.Limit, n int, now int64) (_ Bucket, canReser
 
 func (b Bucket) debtAt(now int64) float64 { return max(b.debt-RateOf(b.limit).refill(now-b.taken), 0) }
 
-// needsRelief reports whether the debt could block a smaller limit for more than one period.
-func (b Bucket) needsRelief(limit quota.Limit) bool {
-	isOverdrawn, outlastsPeriod := b.debt > float64(RateOf(b.limit).Empty), b.debtAt(b.taken+limit.Per.Microseconds()) > 0
-	return b.limit.Size() > limit.Size() && (isOverdrawn || outlastsPeriod)
+// noteDepth returns b with deepSince set, if its debt has just become that deep.
+func (b Bucket) noteDepth(now int64) Bucket {
+	r, debt := RateOf(b.limit), b.debtAt(now)
+	isOverdrawn, outlastsPeriod := debt > float64(r.Empty), debt >= r.refill(b.limit.Per.Microseconds()+1)
+	if b.deepSince == 0 && (isOverdrawn || outlastsPeriod) {
+		b.deepSince = now
+	}
+	return b
 }
 
-// relief returns the bucket that replaces b under a smaller limit, one period after its last use. It
-// counts as having been empty at that use, plus any overdraft.
+// needsRelief reports whether the debt could block a smaller limit for more than one period.
+func (b Bucket) needsRelief(limit quota.Limit) bool {
+	return b.deepSince != 0 && b.limit.Size() > limit.Size()
+}
+
+// relief returns the bucket that replaces b under a smaller limit, one period after deepSince. It counts
+// as having been empty then, plus any overdraft.
 func (b Bucket) relief(limit quota.Limit) (_ Bucket, from int64) {
 	old, own := RateOf(b.limit), RateOf(limit)
-	overdraft := max(b.debt-float64(old.Empty), 0) / float64(old.Cost)
-	return Bucket{limit, b.taken, float64(own.Empty) + math.Ceil(overdraft*float64(own.Cost))}, b.taken + limit.Per.Microseconds()
+	overdraft := max(b.debtAt(b.deepSince)-float64(old.Empty), 0) / float64(old.Cost)
+	debt := float64(own.Empty) + math.Ceil(overdraft*float64(own.Cost))
+	return Bucket{limit: limit, taken: b.deepSince, debt: debt}, b.deepSince + limit.Per.Microseconds()
 }
 
 // debtUnder returns the missing tokens as a debt at the rate of a limit.
