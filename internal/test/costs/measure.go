@@ -53,12 +53,19 @@ func measure(admin *redis.Client, instructions func() (float64, error), r row, c
 			return countingConn{conn, &writes}, nil
 		},
 	})
-	defer db.Close()
+	defer func() {
+		for _, closer := range append(closers, db) {
+			_ = closer.Close()
+		}
+		closers = nil
+	}()
 	call, subjects := r.prepare(db, warmUp+calls)
 	for i := range warmUp {
 		call(i)
 	}
 
+	// A cycle of Lua's garbage collector costs as much as several calls, so each row begins just after one.
+	check(admin.Eval(ctx, "return collectgarbage()", nil).Err())
 	check(admin.ConfigResetStat(ctx).Err())
 	must(instructions())
 	writes.Store(0)

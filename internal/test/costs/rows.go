@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"slices"
 	"strconv"
 
@@ -28,6 +29,10 @@ var mainRows = []string{
 }
 
 func (r row) isMain() bool { return slices.Contains(mainRows, r.name) }
+
+// closers are closed when the current row has been measured, so that their background work is not
+// charged to the next.
+var closers []io.Closer
 
 // unreleasedRows are set by unreleased.go, if that file is there.
 var unreleasedRows []row

@@ -14,7 +14,9 @@ func lockRows() (all []row) {
 	add := func(name string, prepare func(a, b *lock.Locker) func(int)) {
 		all = append(all, row{"lock: " + name, func(db *redis.Client, n int) (func(int), int) {
 			opts := &lock.Options{TTL: time.Hour}
-			return prepare(must(lock.New(db, opts)), must(lock.New(db, opts))), n
+			a, b := must(lock.New(db, opts)), must(lock.New(db, opts))
+			closers = append(closers, a, b)
+			return prepare(a, b), n
 		}})
 	}
 	simple := func(name string, call func(*lock.Locker, int)) {
