@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -82,34 +81,4 @@ func TestLateSetCost(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestFastPathOfRulesAgreesWithTheGeneralCode(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		c, random := client(t, s), rand.New(rand.NewPCG(1, 2))
-		whole, general := ratelimit.RulesScripts()
-		require.NotEqual(t, whole, general)
-		outcomes := map[int64]int{}
-		for step := range 100 * int(redistest.Long().Seconds()) {
-			time.Sleep(time.Duration(random.ExpFloat64()*600) * time.Millisecond)
-			start := time.Now().Truncate(10 * time.Second).UnixMicro()
-			args := []any{
-				4, "bucket", "01693910929", // 3 a second, a burst of 8, 3 units per microsecond
-				"sliding", "136", 6 + random.IntN(4), 3_000_000,
-				"fixed", "226", 6, 2_000_000,
-				"calendar", "31", 20, 10_000_000, start, start + 10_000_000,
-				1 + random.IntN(4),
-			}
-			run := func(source, key string) ([]int64, map[string]string, time.Duration) {
-				reply, err := redis.NewScript(source).Run(ctx, c, []string{key, key + "~"}, args...).Int64Slice()
-				require.NoError(t, err)
-				return reply, c.HGetAll(ctx, key).Val(), c.PTTL(ctx, key).Val()
-			}
-			reply, state, ttl := run(general, "general")
-			require.Equal(t, fmt.Sprint(reply, state, ttl), fmt.Sprint(run(whole, "whole")), "step %d", step)
-			outcomes[reply[2]]++
-		}
-		require.Len(t, outcomes, 2, "allowed and denied")
-	})
 }

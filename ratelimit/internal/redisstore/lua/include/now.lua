@@ -2,4 +2,4 @@
 --
 -- Returns nothing.
 local time = redis.call('TIME')
-local now = tonumber(time[1]) * 1e6 + tonumber(time[2])
+local now = time[1] * 1e6 + time[2] -- Arithmetic parses a string once, where tonumber parses it twice.
