@@ -20,7 +20,7 @@ end
 local used = tonumber(value)
 if used + n <= tonumber(ARGV[2]) then
   if mode == 'peek' then return used end
-  used = redis.call('INCRBY', KEYS[1], ARGV[1]) -- first, so that a full Redis can refuse it
+  used = redis.call('INCRBY', KEYS[1], ARGV[1]) -- A full Redis refuses only a script's first write.
   redis.call('PEXPIRE', KEYS[1], ttl, 'NX')
   return used
 end

@@ -14,7 +14,7 @@ local function parseRate(tag)
   return {tag = tag, period = period, events = events, size = size, perMicro = perMicro, cost = cost, empty = size * cost}
 end
 
--- slidingWait returns how long n events have to wait in a window that ends after left. counter.go has
+-- slidingWait returns how long n events have to wait in a window that ends after left. meter.Counter has
 -- the same formula.
 local function slidingWait(limit, length, left, used, last, n)
   local room = limit - used - n

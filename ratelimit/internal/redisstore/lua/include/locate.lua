@@ -1,5 +1,6 @@
 -- locate.lua finds the key that holds the state of a limit. The main key belongs to the period and
--- algorithm that wrote it first. Any other uses a sibling key, and stays there until that expires.
+-- algorithm that wrote it first. Any other uses a sibling key, and stays there until that expires:
+-- a limit claims a free main key only if it has no sibling, or it would lose its counts.
 --
 -- KEYS[1]  the main key
 -- KEYS[2]  the sibling of this limit; absent if Redis refuses a call with both keys
