@@ -8,9 +8,17 @@ package limitfmt
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
+
+// DefaultPrefix returns what precedes the keys of the limiter with the given name, unless it has
+// Options.Prefix.
+func DefaultPrefix(namespace, name string) string { return namespace + "ratelimit:" + name + ":" }
 
 // maxKey is how long a key can be before it is shortened. Keys can come from clients, and both Redis
 // and the limiter's process remember them.
@@ -41,4 +49,34 @@ const (
 // its main key. For the algorithm "bucket" and a minute, that is "bucket1m0s".
 func SiblingKind(algorithm string, per time.Duration) string {
 	return algorithm + per.Truncate(time.Microsecond).String()
+}
+
+// IsSibling reports whether redisKey is a sibling of the stored key.
+func IsSibling(redisKey, prefix, stored string) bool {
+	kind, _, _ := strings.Cut(strings.TrimPrefix(redisKey, prefix+"~"), ":")
+	return (kind == RulesKind || siblingKind().MatchString(kind)) && redisKey == rediskey.Companion(prefix, kind, stored)
+}
+
+// WindowLabel returns the label, such as "2026-08-09T12:00", if redisKey is named like the counter of a
+// fixed window of the stored key. A caller's key can look the same, so the value must be a count too.
+func WindowLabel(redisKey, prefix, stored string) (label string, ok bool) {
+	label, ok = strings.CutPrefix(redisKey, prefix+stored+":")
+	return label, ok && windowLabel().MatchString(label)
+}
+
+const duration = `(?:[\d.]+(?:h|m|s|ms|µs|ns))+`
+
+// The patterns are compiled at their first use, because no limiter needs them.
+var (
+	siblingKind = lazyRegexp(`^[a-z]+` + duration + `$`)
+
+	// windowLabel matches the labels of quota.WindowAt: a start in UTC with an optional length, or a day,
+	// week or month with an optional offset and anchor.
+	windowLabel = lazyRegexp(`^\d{4}-(?:` +
+		`\d\d-\d\d(?:T\d\d(?::\d\d){0,2}(?:\.\d{6})?)?(?:/` + duration + `)?|` +
+		`(?:\d\d-\d\d|W\d\d|\d\d)(?:[+-]\d\d:\d\d)?(?:@\d+T\d{6})?)$`)
+)
+
+func lazyRegexp(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

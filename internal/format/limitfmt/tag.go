@@ -2,6 +2,7 @@ package limitfmt
 
 import (
 	"hash/crc32"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -67,6 +68,19 @@ func periodTag(per time.Duration) string {
 		digits /= 10
 	}
 	return octal(digits) + strconv.Itoa(zeros)
+}
+
+// parsePeriodTag is the inverse of periodTag. It returns 0 for any other text.
+func parsePeriodTag(tag string) time.Duration {
+	if len(tag) < 2 {
+		return 0
+	}
+	digits, err := strconv.ParseInt(tag[:len(tag)-1], 8, 64)
+	unit := time.Duration(math.Pow10(int(tag[len(tag)-1]-'0'))) * time.Microsecond
+	if err != nil || digits > int64(math.MaxInt64/unit) {
+		return 0
+	}
+	return time.Duration(digits) * unit
 }
 
 // octal returns n in base 8, or nothing for 0.
