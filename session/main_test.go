@@ -21,7 +21,6 @@ import (
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // many tests cause failures
 	log.SetOutput(os.Stderr)
-	addr = exampleServer()
 	redistest.Main(m)
 }
 
