@@ -1,5 +1,5 @@
-// Cart is a shop in which a guest's cart survives the login, with flash messages. It needs a Redis on
-// localhost.
+// Cart is a shop in which a guest's cart survives the login and a restart of the browser, with flash
+// messages. It needs a Redis on localhost.
 package main
 
 import (
@@ -45,7 +45,7 @@ func newShop(rdb redispatterns.Client, onLocalhost bool) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	visitorStore, err := session.New[Visitor](rdb, &session.Options{Prefix: "session:visitor:", IdleTimeout: 12 * time.Hour})
+	visitorStore, err := session.New[Visitor](rdb, &session.Options{Prefix: "session:visitor:"})
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,10 @@ func newShop(rdb redispatterns.Client, onLocalhost bool) (http.Handler, error) {
 
 func addToCart(visitors *session.Manager[Visitor]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		sess, err := visitors.GetOrStart(w, r)
+		sess, err := visitors.Get(r.Context())
+		if errors.Is(err, session.ErrNotFound) {
+			sess, err = visitors.Remember(w, r, Visitor{}, 30*24*time.Hour)
+		}
 		if err == nil {
 			err = sess.Update(r.Context(), func(visitor *Visitor) error {
 				visitor.Cart = append(visitor.Cart, r.FormValue("item"))

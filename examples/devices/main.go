@@ -48,7 +48,7 @@ func newAccount(rdb redispatterns.Client, opts *session.ManagerOptions) (http.Ha
 	mux.Handle("GET /devices", sessions.RequireUser(list(sessions)))
 	mux.Handle("DELETE /devices/{id}", sessions.RequireUser(logOutOne(sessions)))
 	mux.Handle("DELETE /devices", sessions.RequireUser(logOutEverywhere(sessions)))
-	return mux, nil
+	return http.NewCrossOriginProtection().Handler(mux), nil
 }
 
 func login(sessions *session.Manager[User]) http.HandlerFunc {
@@ -112,12 +112,17 @@ func logOutEverywhere(sessions *session.Manager[User]) http.HandlerFunc {
 
 func changePassword(sessions *session.Manager[User]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		// The steps belong together, so they continue if the client hangs up.
+		r = r.WithContext(context.WithoutCancel(r.Context()))
 		// Store the new password here.
-		if err := sessions.EndOthers(r.Context()); err != nil {
-			fail(w, r, err)
-			return
+		err := sessions.EndOthers(r.Context())
+		if err == nil {
+			_, err = sessions.Rotate(w, r)
 		}
-		if _, err := sessions.Rotate(w, r); err != nil {
+		if errors.Is(err, session.ErrConflict) { // someone else has this cookie, and got the new token
+			err = sessions.End(w, r)
+		}
+		if err != nil {
 			fail(w, r, err)
 		}
 	}

@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/examples/internal/apptest"
+	"github.com/redispatterns/redispatterns/memredis"
+	"github.com/redispatterns/redispatterns/session"
 )
 
 func TestDevices(t *testing.T) {
@@ -53,4 +57,71 @@ func TestDevices(t *testing.T) {
 	require.Equal(t, http.StatusOK, status)
 	require.Empty(t, list(phone))
 	require.Empty(t, list(laptop))
+}
+
+// A victim is logged in on a laptop, whose cookie a thief has copied, and on a lost phone.
+type victim struct {
+	rdb           *memredis.Client
+	store         *session.Store[User]
+	sessions      *session.Manager[User]
+	laptop, phone *session.Session[User]
+}
+
+func newVictim(t *testing.T) (v victim) {
+	var err error
+	v.rdb = memredis.New()
+	t.Cleanup(func() { _ = v.rdb.Close() })
+	v.store, err = session.New[User](v.rdb, &session.Options{UserField: "user_id"})
+	require.NoError(t, err)
+	v.sessions, err = session.NewManager(v.store, nil)
+	require.NoError(t, err)
+	v.laptop, err = v.store.Start(t.Context(), User{ID: 42})
+	require.NoError(t, err)
+	v.phone, err = v.store.Start(t.Context(), User{ID: 42})
+	require.NoError(t, err)
+	return v
+}
+
+// changePassword sends the laptop's request, and calls meanwhile once its session is loaded.
+func (v victim) changePassword(ctx context.Context, meanwhile func()) int {
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/password", nil)
+	r.AddCookie(v.sessions.Cookie(v.laptop))
+	v.sessions.RequireUser(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		meanwhile()
+		changePassword(v.sessions)(w, r)
+	})).ServeHTTP(w, r)
+	return w.Code
+}
+
+func (v victim) requireOldTokensGone(t *testing.T) {
+	t.Helper()
+	for _, sess := range []*session.Session[User]{v.laptop, v.phone} {
+		_, err := v.store.Load(t.Context(), sess.Token())
+		require.ErrorIs(t, err, session.ErrNotFound)
+	}
+}
+
+func TestPasswordChangeIfTheClientHangsUp(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t)
+	ctx, hangUp := context.WithCancel(t.Context())
+	v.changePassword(ctx, hangUp)
+	v.requireOldTokensGone(t)
+}
+
+func TestPasswordChangeWhileAThiefRotates(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t)
+	require.Equal(t, http.StatusOK, v.changePassword(t.Context(), func() { require.NoError(t, v.laptop.Rotate(t.Context())) }))
+	v.requireOldTokensGone(t) // v.laptop has the thief's new token by now
+}
+
+func TestPasswordChangeIsRepeatedAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	v := newVictim(t)
+	require.Equal(t, http.StatusServiceUnavailable, v.changePassword(t.Context(), func() { v.rdb.SetDown(true) }))
+	v.rdb.SetDown(false)
+	require.Equal(t, http.StatusOK, v.changePassword(t.Context(), func() {}))
+	v.requireOldTokensGone(t)
+	require.Equal(t, http.StatusUnauthorized, v.changePassword(t.Context(), func() {}), "the old cookie cannot do it again")
 }

@@ -16,9 +16,14 @@ import (
 )
 
 type User struct {
-	ID   int64    `redis:"user_id"`
-	Name string   `redis:"name"`
-	Cart []string `redis:"cart,json"`
+	ID   int64  `redis:"user_id"`
+	Name string `redis:"name"`
+	Role string `redis:"role"`
+}
+
+// A Cart has a session of its own, so that it is still there when the login has timed out.
+type Cart struct {
+	Items []string `redis:"items,json"`
 }
 
 func main() {
@@ -35,7 +40,7 @@ func main() {
 }
 
 func newShop(rdb redispatterns.Client, opts *session.ManagerOptions) (http.Handler, error) {
-	store, err := session.New[User](rdb, &session.Options{UserField: "user_id"})
+	store, err := session.New[User](rdb, &session.Options{UserField: "user_id", RememberLifetime: 90 * 24 * time.Hour})
 	if err != nil {
 		return nil, err
 	}
@@ -43,12 +48,20 @@ func newShop(rdb redispatterns.Client, opts *session.ManagerOptions) (http.Handl
 	if err != nil {
 		return nil, err
 	}
+	cartStore, err := session.New[Cart](rdb, &session.Options{Prefix: "session:cart:"})
+	if err != nil {
+		return nil, err
+	}
+	carts, err := session.NewManager(cartStore, &session.ManagerOptions{Cookie: "cart", Insecure: opts != nil && opts.Insecure})
+	if err != nil {
+		return nil, err
+	}
 
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", home(sessions))
+	mux.Handle("GET /{$}", carts.Middleware(home(sessions, carts)))
 	mux.Handle("POST /login", login(sessions))
-	mux.Handle("POST /logout", logout(sessions))
-	mux.Handle("POST /cart", sessions.RequireUser(addToCart(sessions)))
+	mux.Handle("POST /logout", logout(sessions, carts))
+	mux.Handle("POST /cart", sessions.RequireUser(carts.Middleware(addToCart(carts))))
 
 	csrf := http.NewCrossOriginProtection()
 	return csrf.Handler(sessions.Middleware(mux)), nil
@@ -75,9 +88,9 @@ func login(sessions *session.Manager[User]) http.HandlerFunc {
 	}
 }
 
-func logout(sessions *session.Manager[User]) http.HandlerFunc {
+func logout(sessions *session.Manager[User], carts *session.Manager[Cart]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := sessions.End(w, r); err != nil {
+		if err := errors.Join(sessions.End(w, r), carts.End(w, r)); err != nil {
 			fail(w, r, err)
 			return
 		}
@@ -85,8 +98,16 @@ func logout(sessions *session.Manager[User]) http.HandlerFunc {
 	}
 }
 
-func home(sessions *session.Manager[User]) http.HandlerFunc {
+func home(sessions *session.Manager[User], carts *session.Manager[Cart]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		items := 0
+		if cart, err := carts.Get(r.Context()); err == nil {
+			items = len(cart.Data.Items)
+		} else if !errors.Is(err, session.ErrNotFound) {
+			fail(w, r, err)
+			return
+		}
+		w.Header().Set("Cache-Control", "no-store") // or the back button shows the page after a logout
 		sess, err := sessions.Get(r.Context())
 		switch {
 		case errors.Is(err, session.ErrNotFound):
@@ -94,17 +115,20 @@ func home(sessions *session.Manager[User]) http.HandlerFunc {
 		case err != nil:
 			fail(w, r, err)
 		default:
-			fmt.Fprintf(w, "hello, %s: %d items\n", sess.Data.Name, len(sess.Data.Cart))
+			fmt.Fprintf(w, "hello, %s: %d items\n", sess.Data.Name, items)
 		}
 	}
 }
 
-func addToCart(sessions *session.Manager[User]) http.HandlerFunc {
+func addToCart(carts *session.Manager[Cart]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		sess, err := sessions.Get(r.Context())
+		sess, err := carts.Get(r.Context())
+		if errors.Is(err, session.ErrNotFound) {
+			sess, err = carts.Remember(w, r, Cart{}, 30*24*time.Hour)
+		}
 		if err == nil {
-			err = sess.Update(r.Context(), func(u *User) error {
-				u.Cart = append(u.Cart, r.FormValue("item"))
+			err = sess.Update(r.Context(), func(cart *Cart) error {
+				cart.Items = append(cart.Items, r.FormValue("item"))
 				return nil
 			})
 		}
@@ -126,5 +150,5 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 
 // checkPassword stands for a query of your database.
 func checkPassword(name, password string) (User, bool) {
-	return User{ID: 42, Name: name}, password != ""
+	return User{ID: 42, Name: name, Role: "member"}, password != ""
 }

@@ -59,14 +59,18 @@ func newAdmin(rdb redispatterns.Client, opts *session.ManagerOptions) (http.Hand
 	mux.HandleFunc("POST /login", a.login)
 	adminsOnly := sessions.RequireFunc(func(u User) bool { return u.Role == "admin" })
 	mux.Handle("PUT /users/{id}/role", adminsOnly(http.HandlerFunc(a.setRole)))
-	return sessions.Middleware(mux), nil
+	return http.NewCrossOriginProtection().Handler(sessions.Middleware(mux)), nil
 }
 
 func (a admin) login(w http.ResponseWriter, r *http.Request) {
+	name := r.FormValue("name")
 	// Check the password here.
-	role, err := a.database.Role(r.Context(), r.FormValue("name"))
+	role, err := a.database.Role(r.Context(), name)
 	if err == nil {
-		_, err = a.sessions.Start(w, r, User{ID: r.FormValue("name"), Role: role})
+		_, err = a.sessions.Start(w, r, User{ID: name})
+	}
+	if err == nil { // the role may have changed since it was read, before there was a session to update
+		err = a.copyRole(context.WithoutCancel(r.Context()), name, role)
 	}
 	if err != nil {
 		fail(w, r, err)
@@ -80,14 +84,27 @@ func (a admin) setRole(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a admin) changeRole(ctx context.Context, user, role string) error {
-	// The database first, so that a login at this moment reads the new role.
+	ctx = context.WithoutCancel(ctx) // the sessions must follow the database, even if the client hangs up
 	if err := a.database.SetRole(ctx, user, role); err != nil {
 		return err
 	}
-	return a.store.UpdateAll(ctx, user, func(u *User) error {
+	return a.copyRole(ctx, user, role)
+}
+
+// copyRole writes a role to the user's sessions, and repeats that if the database has another by then.
+func (a admin) copyRole(ctx context.Context, user, role string) error {
+	err := a.store.UpdateAll(ctx, user, func(u *User) error {
 		u.Role = role
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	latest, err := a.database.Role(ctx, user)
+	if err != nil || latest == role {
+		return err
+	}
+	return a.copyRole(ctx, user, latest)
 }
 
 func forbid(w http.ResponseWriter, _ *http.Request) {

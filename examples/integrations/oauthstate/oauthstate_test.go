@@ -3,6 +3,8 @@ package oauthstate
 import (
 	"net/http"
 	"net/http/httptest"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +38,23 @@ func TestStateIsValidOnceInOneBrowser(t *testing.T) {
 	require.NoError(t, callback(state, browser))
 	require.ErrorIs(t, callback(state, browser), ErrState)
 	require.ErrorIs(t, callback("", browser), ErrState)
+
+	state, browser = begin()
+	server.SetError("ERR broken")
+	require.ErrorContains(t, callback(state, browser), "ERR broken", "an outage is no forgery")
+	server.SetError("")
+	var accepted atomic.Int32
+	var callbacks sync.WaitGroup
+	for range 8 {
+		callbacks.Go(func() {
+			if callback(state, browser) == nil {
+				accepted.Add(1)
+			}
+		})
+	}
+	callbacks.Wait()
+	require.EqualValues(t, 1, accepted.Load())
+
 	server.FastForward(11 * time.Minute)
 	require.ErrorIs(t, callback(lateState, otherBrowser), ErrState)
 }

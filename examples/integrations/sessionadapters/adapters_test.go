@@ -310,3 +310,28 @@ func TestGorillaMaxAge(t *testing.T) {
 	require.False(t, opensAfter(40*time.Second), "with MaxAge, only Save renews")
 	require.Empty(t, server.Mini.Keys())
 }
+
+func TestLogoutsFinishIfTheClientHangsUp(t *testing.T) {
+	rdb := redistest.Mini(t).Client(t)
+	gone, hangUp := context.WithCancel(t.Context())
+	hangUp()
+
+	adapter, err := sessionadapters.NewSCS(rdb)
+	require.NoError(t, err)
+	require.NoError(t, adapter.Commit("token", []byte("data"), time.Now().Add(time.Hour)))
+	require.NoError(t, adapter.DeleteCtx(gone, "token"))
+	_, found, err := adapter.Find("token")
+	require.NoError(t, err)
+	require.False(t, found)
+
+	store, err := session.New[sessionadapters.GorillaRecord](rdb, nil)
+	require.NoError(t, err)
+	gorilla, r := &sessionadapters.Gorilla{Store: store, Options: sessions.Options{MaxAge: 3600}}, httptest.NewRequest("POST", "/", nil)
+	s, err := gorilla.New(r, "sid")
+	require.NoError(t, err)
+	require.NoError(t, gorilla.Save(r, httptest.NewRecorder(), s))
+	s.Options.MaxAge = -1
+	require.NoError(t, gorilla.Save(r.WithContext(gone), httptest.NewRecorder(), s))
+	_, err = store.Load(t.Context(), s.ID)
+	require.ErrorIs(t, err, session.ErrNotFound)
+}

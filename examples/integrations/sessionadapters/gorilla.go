@@ -16,7 +16,7 @@ import (
 // Gorilla is a store for github.com/gorilla/sessions. The ID of a session there is the token here.
 //
 // With a positive MaxAge, a session lasts that long after its last Save, like its cookie, and at most
-// 400 days in all. With MaxAge 0 it has the timeouts of the Store.
+// for the Store's RememberLifetime in all. With MaxAge 0 it has the timeouts of the Store.
 type Gorilla struct {
 	Store   *session.Store[GorillaRecord]
 	Options sessions.Options // of the cookies
@@ -66,6 +66,7 @@ func (g *Gorilla) Save(r *http.Request, w http.ResponseWriter, s *sessions.Sessi
 		s.Options = &options
 	}
 	if s.Options.MaxAge < 0 {
+		ctx = context.WithoutCancel(ctx) // a logout finishes even if the client hangs up
 		stored, err := g.Store.Load(ctx, s.ID)
 		if err == nil {
 			err = stored.End(ctx)
@@ -114,16 +115,7 @@ func (g *Gorilla) start(ctx context.Context, record GorillaRecord) (*session.Ses
 	if record.MaxAge == 0 {
 		return g.Store.Start(ctx, record)
 	}
-	// Remember gives a session its own idle timeout. The cookie that it sets is not needed.
-	manager, err := session.NewManager(g.Store, nil)
-	if err != nil {
-		return nil, err
-	}
 	const longest = 400 * 24 * 60 * 60
 	idle := time.Duration(min(record.MaxAge, longest)) * time.Second
-	return manager.Remember(discardHeader{}, new(http.Request).WithContext(ctx), record, idle)
+	return g.Store.Remember(ctx, record, idle)
 }
-
-type discardHeader struct{ http.ResponseWriter }
-
-func (discardHeader) Header() http.Header { return http.Header{} }

@@ -88,6 +88,7 @@ func (s *SCS) CommitCtx(ctx context.Context, token string, data []byte, expiry t
 
 // DeleteCtx implements scs.CtxStore. It avoids EndAll, which would leave a revocation record for each token.
 func (s *SCS) DeleteCtx(ctx context.Context, token string) error {
+	ctx = context.WithoutCancel(ctx) // a logout finishes even if the client hangs up
 	found, err := s.store.List(ctx, digest(token))
 	for _, sess := range found {
 		err = errors.Join(err, sess.End(ctx))
