@@ -18,9 +18,15 @@
 // [Manager.End] at logout. To change a session, they call [Session.Save] or
 // [Session.Update], an atomic read-modify-write.
 //
+// Only Start, Remember and Rotate issue a new token, and so prevent session fixation. Do
+// not log a user in by saving the user field.
+//
 // A session whose user field is zero belongs to a guest. [Manager.GetOrStart] starts one
-// for a cart or a flash message. [Manager.RequireUser] and [Manager.RequireFunc] keep
+// for a preference or a flash message. [Manager.RequireUser] and [Manager.RequireFunc] keep
 // guests out.
+//
+// Without net/http, as in gRPC, call [Store.Start] or [Store.Remember], pass
+// [Session.Token] to the client, and call [Store.Load] for each request.
 //
 // Concurrent requests that change different fields do not overwrite each other. A
 // session that has ended stays ended, even if a slow request saves it afterwards.

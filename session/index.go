@@ -41,10 +41,10 @@ func (s *Store[T]) List(ctx context.Context, user string) ([]*Session[T], error)
 }
 
 // UpdateAll applies fn to all sessions of a user, for example after a change of role.
-// Change your database first. A login at the same moment can still begin with the old
-// data, so repeat UpdateAll if that matters. After an error, some sessions may have
-// changed. Sessions whose data no longer fits T are left out; EndAll ends them.
-// UpdateAll does not extend idle timeouts.
+// Change your database first. A concurrent login or UpdateAll can still store older data,
+// so each should read the database again afterwards, and repeat if it differs. After an
+// error, some sessions may have changed. Sessions whose data no longer fits T are left out;
+// EndAll ends them. UpdateAll does not extend idle timeouts.
 //
 // In a handler, pass context.WithoutCancel(r.Context()). Otherwise the sessions keep the old
 // data if the client hangs up after the database has changed.

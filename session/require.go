@@ -14,6 +14,9 @@ var errMisconfigured = errors.New("session: every request is rejected")
 // RequireUser is like Middleware, but admits only logged-in users: sessions whose
 // [Options.UserField] is set. A guest counts as a missing session, by default status 401.
 //
+// Responses get "Cache-Control: private" unless that header is set. Set it to "no-store" for
+// pages that the back button must not show after a logout.
+//
 // If the Store has no UserField, RequireUser fails closed. It passes an error that says so
 // to [ManagerOptions.OnError], whose default logs it and responds with status 500.
 func (m *Manager[T]) RequireUser(next http.Handler) http.Handler {
