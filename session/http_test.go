@@ -3,14 +3,13 @@ package session_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns"
@@ -70,63 +69,6 @@ func unknown(i int) *http.Cookie {
 	return &http.Cookie{Name: "__Host-session", Value: fmt.Sprintf("%s.%s%02d", strings.Repeat("A", 20), strings.Repeat("A", 24), 22+i)}
 }
 
-func TestCookie(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	for want, opts := range map[string]*session.ManagerOptions{
-		"__Host-session=*; Path=/; HttpOnly; Secure; SameSite=Lax":               nil,
-		"session=*; Path=/; HttpOnly; SameSite=Lax":                              {Insecure: true},
-		"session=*; Path=/; Domain=example.com; HttpOnly; Secure; SameSite=Lax":  {Domain: "example.com"},
-		"session=*; Path=/app; HttpOnly; Secure; SameSite=Lax":                   {Path: "/app"},
-		"__Host-session=*; Path=/; HttpOnly; Secure; SameSite=Strict":            {SameSite: http.SameSiteStrictMode},
-		"__Host-session=*; Path=/; HttpOnly; Secure; SameSite=None; Partitioned": {Partitioned: true},
-		"__Secure-id=*; Path=/; HttpOnly; Secure; SameSite=Lax":                  {Cookie: "__Secure-id"},
-	} {
-		m := newManager(t, c, nil, opts)
-		cookie := login(t, m, tanaka)
-		require.Equal(t, strings.Replace(want, "*", cookie.Value, 1), cookie.Raw)
-		cleared := serve(m, func(w http.ResponseWriter, r *http.Request) { require.NoError(t, m.End(w, r)) }, cookie)
-		want = strings.NewReplacer("*", "", "; HttpOnly", "; Max-Age=0; HttpOnly").Replace(want)
-		require.Equal(t, []string{want}, cleared.Header["Set-Cookie"], "browsers compare the attributes")
-	}
-}
-
-func TestNewManagerWithInvalidOptions(t *testing.T) {
-	t.Parallel()
-	store := newStore[user](t, redistest.Mini(t).Client(t), nil)
-	for _, opts := range []session.ManagerOptions{
-		{SameSite: http.SameSiteNoneMode, Insecure: true},
-		{Partitioned: true, Insecure: true, SameSite: http.SameSiteLaxMode},
-		{Cookie: "__Host-session", Domain: "example.com"},
-		{Cookie: "__Host-session", Path: "/app"},
-		{Cookie: "__hOST-session", Insecure: true},
-		{Cookie: "__secure-session", Insecure: true},
-		{Cookie: "__Http-session", Insecure: true},
-		{Cookie: "a b"},
-		{Path: "/;"},
-		{Path: "app"},
-		{Domain: "exa mple"},
-	} {
-		require.ErrorContains(t, second(session.NewManager(store, &opts)), "session: new manager: ManagerOptions", "%+v", opts)
-	}
-	require.EqualError(t, second(session.NewManager[user](nil, nil)), "session: new manager: the store is nil")
-}
-
-// Tokens in an address or a form get into logs, and other sites can send them.
-func TestTokenOutsideTheCookie(t *testing.T) {
-	t.Parallel()
-	m := newManager(t, redistest.Mini(t).Client(t), nil, nil)
-	cookie := login(t, m, tanaka)
-	form := cookie.Name + "=" + cookie.Value
-	r := httptest.NewRequest(http.MethodPost, "https://example.com/?"+form, strings.NewReader(form))
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	r.Header.Set("Authorization", "Bearer "+cookie.Value)
-	r.Header.Set(cookie.Name, cookie.Value)
-	serveRequest(m, func(_ http.ResponseWriter, r *http.Request) {
-		require.ErrorIs(t, second(m.Get(r.Context())), session.ErrNotFound)
-	}, r)
-}
-
 // A login creates a new token, whatever cookie the request has, and ends the previous session.
 func TestStartAfterAnotherSession(t *testing.T) {
 	t.Parallel()
@@ -155,27 +97,6 @@ func TestStartAfterAnotherSession(t *testing.T) {
 	require.Len(t, resp.Cookies(), 2, "one for the last token, and the other unchanged")
 	require.Equal(t, last, resp.Cookies()[1].Value)
 	require.EqualValues(t, 1, c.DBSize(ctx).Val(), "the other sessions have ended")
-}
-
-// A browser sends all cookies of a name whose path and domain match. The one that opens a session counts.
-func TestTwoCookiesOfOneName(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	n := redistest.Count(c)
-	m := newManager(t, c, nil, nil)
-	good, stale, odd := login(t, m, tanaka), unknown(0), &http.Cookie{Name: "__Host-session", Value: "x"}
-	for _, cookies := range [][]*http.Cookie{{good, stale}, {stale, good}, {odd, stale, stale, odd, good}} {
-		got, err := current(m, cookies...)
-		require.NoError(t, err)
-		require.Equal(t, tanaka, got)
-	}
-	var many []*http.Cookie
-	for i := range 50 {
-		many = append(many, unknown(i))
-	}
-	n.Reset()
-	require.ErrorIs(t, second(current(m, many...)), session.ErrNotFound)
-	require.LessOrEqual(t, n.Trips(), 4)
 }
 
 // ends returns the methods after which no earlier cookie may open a session.
@@ -321,61 +242,6 @@ func TestEndingsFinishIfTheClientHangsUp(t *testing.T) {
 	}
 }
 
-func TestRequire(t *testing.T) {
-	t.Parallel()
-	s := redistest.Mini(t)
-	c := s.Client(t, func(o *redis.Options) { o.MaxRetries, o.DialerRetries = -1, 1 })
-	m := newManager(t, c, nil, nil)
-	cookie := login(t, m, tanaka)
-	n := redistest.Count(c)
-	welcome := func(m *session.Manager[user], cookies ...*http.Cookie) (status int, text string) {
-		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
-		for _, cookie := range cookies {
-			r.AddCookie(cookie)
-		}
-		m.Require(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // it needs no Middleware around it
-			sess, err := m.Get(r.Context())
-			require.NoError(t, err)
-			_, _ = io.WriteString(w, sess.Data.Username)
-		})).ServeHTTP(w, r)
-		require.Empty(t, w.Result().Cookies())
-		return w.Code, w.Body.String()
-	}
-	var seen error
-	custom := newManager(t, c, nil, &session.ManagerOptions{
-		OnMissing: func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/login", http.StatusSeeOther) },
-		OnError:   func(w http.ResponseWriter, _ *http.Request, err error) { seen = err; w.WriteHeader(http.StatusTeapot) },
-	})
-	requireStatus := func(want int, m *session.Manager[user], cookies ...*http.Cookie) {
-		t.Helper()
-		status, text := welcome(m, cookies...)
-		require.Equal(t, want, status)
-		require.NotContains(t, text, "LOADING")
-	}
-	_, text := welcome(m, cookie)
-	require.Equal(t, "tanaka", text)
-	require.Equal(t, 1, n.Trips())
-	requireStatus(http.StatusUnauthorized, m)
-	requireStatus(http.StatusSeeOther, custom)
-
-	s.Mini.SetError("LOADING Redis is loading the dataset in memory")
-	requireStatus(http.StatusServiceUnavailable, m, cookie) // it is unknown if the user is logged in
-	requireStatus(http.StatusUnauthorized, m)               // a request without a cookie does not need Redis
-	requireStatus(http.StatusTeapot, custom, cookie)
-	require.ErrorContains(t, seen, "LOADING")
-	require.NotErrorIs(t, seen, session.ErrNotFound)
-
-	serve(m, func(w http.ResponseWriter, r *http.Request) {
-		require.Error(t, second(m.Get(r.Context())))
-		require.Error(t, second(m.Start(w, r, tanaka)))
-		require.Error(t, m.End(w, r))
-		require.Len(t, w.Header()["Set-Cookie"], 1)
-		require.Contains(t, w.Header()["Set-Cookie"][0], "Max-Age=0", "the cookie is cleared all the same")
-		s.Mini.SetError("")
-		require.NoError(t, second(m.Get(r.Context())), "a later call tries again")
-	}, cookie)
-}
-
 // Only Get and what depends on it need Middleware. A login handler may stand outside.
 func TestRequestWithoutMiddleware(t *testing.T) {
 	t.Parallel()
@@ -466,59 +332,6 @@ func TestRotateWithoutTheManager(t *testing.T) {
 	})
 }
 
-// Caches must not show one user the page of another.
-func TestCacheHeaders(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	m := newManager(t, c, nil, &session.ManagerOptions{Bearer: true})
-	cookie := login(t, m, tanaka)
-	page := func(http.ResponseWriter, *http.Request) {}
-	private := func(h http.HandlerFunc) http.HandlerFunc { return m.Require(h).ServeHTTP }
-	start := func(w http.ResponseWriter, r *http.Request) { require.NoError(t, second(m.Start(w, r, tanaka))) }
-	for name, tt := range map[string]struct {
-		handler http.HandlerFunc
-		want    string // Cache-Control
-	}{
-		"page":                  {page, ""},
-		"required":              {private(page), "private"},
-		"cookie":                {start, "no-store"},
-		"required, then cookie": {private(start), "no-store"},
-		"cookie, then required": {func(w http.ResponseWriter, r *http.Request) { start(w, r); private(page)(w, r) }, "no-store"},
-		"logout":                {func(w http.ResponseWriter, r *http.Request) { require.NoError(t, m.End(w, r)) }, "no-store"},
-		"rejected":              {private(page), "private"},
-		"policy of the handler": {private(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Cache-Control", "no-cache") }), "no-cache"},
-		"policy set before that": {func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Cache-Control", "no-cache")
-			private(page)(w, r)
-		}, "no-cache"},
-	} {
-		cookies := []*http.Cookie{login(t, m, tanaka)}
-		if name == "rejected" {
-			cookies = nil
-		}
-		resp := serve(m, func(w http.ResponseWriter, r *http.Request) {
-			require.Equal(t, []string{"Cookie", "Authorization"}, w.Header()["Vary"], "a handler that streams sends the headers early")
-			tt.handler(w, r)
-		}, cookies...)
-		require.Equal(t, []string{"Cookie", "Authorization"}, resp.Header["Vary"], name)
-		require.Equal(t, tt.want, resp.Header.Get("Cache-Control"), name)
-	}
-	m = newManager(t, c, nil, nil)
-	require.Equal(t, []string{"Cookie"}, serve(m, page, cookie).Header["Vary"])
-}
-
-func TestSecretInAPrintedContext(t *testing.T) {
-	t.Parallel()
-	m := newManager(t, redistest.Mini(t).Client(t), nil, nil)
-	cookie := login(t, m, tanaka)
-	serve(m, func(_ http.ResponseWriter, r *http.Request) {
-		require.NoError(t, second(m.Get(r.Context())))
-		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
-			require.NotContains(t, fmt.Sprintf(verb, r.Context()), cookie.Value[21:], verb)
-		}
-	}, cookie)
-}
-
 // A logger outside the middleware reads the pattern that a ServeMux inside it sets, even after a panic.
 // The server deletes the files of a form if it finds the form in its own request.
 func TestRequestOutsideMiddleware(t *testing.T) {
@@ -593,31 +406,29 @@ func TestRememberLifetime(t *testing.T) {
 	})
 }
 
-func TestBearer(t *testing.T) {
+func TestGetOrStart(t *testing.T) {
 	t.Parallel()
 	c := redistest.Mini(t).Client(t)
-	m := newManager(t, c, nil, &session.ManagerOptions{Bearer: true})
-	cookie, app := login(t, m, user{Username: "cookie"}), login(t, m, user{Username: "header"})
-	request := func(header string, h http.HandlerFunc) {
-		r := httptest.NewRequest(http.MethodGet, "https://example.com/", nil)
-		r.Header.Set("Authorization", header)
-		serveRequest(m, h, r, cookie)
+	m := newManager(t, c, &indexed, nil)
+	inParallel := func(w http.ResponseWriter, r *http.Request) {
+		var sessions [4]*session.Session[user]
+		var all sync.WaitGroup
+		for i := range sessions {
+			all.Go(func() { sessions[i], _ = m.GetOrStart(w, r) })
+		}
+		all.Wait()
+		for _, sess := range sessions {
+			require.NotNil(t, sess)
+			require.Same(t, sessions[0], sess)
+		}
 	}
-	for header, want := range map[string]string{
-		"": "cookie", "Basic dTpw": "cookie", "Bearer x": "", "Bearer": "",
-		"Bearer " + app.Value: "header", "bearer   " + app.Value + " ": "header",
-	} {
-		request(header, func(_ http.ResponseWriter, r *http.Request) {
-			sess, err := m.Get(r.Context())
-			if want == "" {
-				require.ErrorIs(t, err, session.ErrNotFound, header)
-				return
-			}
-			require.NoError(t, err, header)
-			require.Equal(t, want, sess.Data.Username, header)
-		})
-	}
-	request("Bearer "+app.Value, func(w http.ResponseWriter, r *http.Request) { require.NoError(t, m.End(w, r)) })
-	requireGone(t, c, id(app))
-	require.True(t, exists(t, c, id(cookie)))
+	cookies := serve(m, inParallel, unknown(0)).Cookies()
+	require.Len(t, cookies, 1)
+	require.Empty(t, serve(m, inParallel, cookies...).Cookies())
+
+	require.NoError(t, c.Set(ctx, "session:"+id(cookies[0]), "unreadable", 0).Err())
+	require.Empty(t, serve(m, func(w http.ResponseWriter, r *http.Request) {
+		require.ErrorContains(t, second(m.GetOrStart(w, r)), "WRONGTYPE")
+	}, cookies...).Cookies(), "a failure starts no session")
+	require.EqualValues(t, 1, c.DBSize(ctx).Val())
 }

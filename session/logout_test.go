@@ -193,3 +193,38 @@ func TestRevocationOnACluster(t *testing.T) {
 		}
 	}
 }
+
+// A session that cannot be ended does not keep the others alive.
+func TestEndAllWithAKeyOfAnotherType(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		s.OnlyOurs(t)
+		c := s.Client(t)
+		store := newStore[user](t, c, &indexed)
+		a, theirs, b := start(t, store, tanaka), start(t, store, tanaka), start(t, store, tanaka)
+		require.NoError(t, c.Set(ctx, "session:"+theirs.ID, "theirs", 0).Err())
+		require.ErrorContains(t, store.EndAll(ctx, "42"), "WRONGTYPE")
+		require.Equal(t, "theirs", c.Get(ctx, "session:"+theirs.ID).Val())
+		requireGone(t, c, a.ID)
+		requireGone(t, c, b.ID)
+	})
+}
+
+func TestEndAllCanBeRepeatedAfterAnError(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	m := newManager(t, c, &indexed, nil)
+	other, browser := login(t, m, tanaka), login(t, m, tanaka)
+	endAll := func() (err error) {
+		response := serve(m, func(w http.ResponseWriter, r *http.Request) { err = m.EndAll(w, r) }, browser)
+		require.Equal(t, err != nil, len(response.Cookies()) == 0, "the cookie is cleared if it has succeeded")
+		return err
+	}
+	require.NoError(t, c.Rename(ctx, "session:"+id(other), "away").Err())
+	require.NoError(t, c.Set(ctx, "session:"+id(other), "of another type", 0).Err())
+	require.Error(t, endAll())
+	require.NoError(t, c.Rename(ctx, "away", "session:"+id(other)).Err())
+	require.NoError(t, endAll())
+	requireGone(t, c, id(other))
+	requireGone(t, c, id(browser))
+}

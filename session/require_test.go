@@ -1,11 +1,12 @@
 package session_test
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
-	"sync"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -81,29 +82,57 @@ func TestBearerChallenge(t *testing.T) {
 	}
 }
 
-func TestGetOrStart(t *testing.T) {
+func TestRequire(t *testing.T) {
 	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	m := newManager(t, c, &indexed, nil)
-	inParallel := func(w http.ResponseWriter, r *http.Request) {
-		var sessions [4]*session.Session[user]
-		var all sync.WaitGroup
-		for i := range sessions {
-			all.Go(func() { sessions[i], _ = m.GetOrStart(w, r) })
+	s := redistest.Mini(t)
+	c := s.Client(t, func(o *redis.Options) { o.MaxRetries, o.DialerRetries = -1, 1 })
+	m := newManager(t, c, nil, nil)
+	cookie := login(t, m, tanaka)
+	n := redistest.Count(c)
+	welcome := func(m *session.Manager[user], cookies ...*http.Cookie) (status int, text string) {
+		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
+		for _, cookie := range cookies {
+			r.AddCookie(cookie)
 		}
-		all.Wait()
-		for _, sess := range sessions {
-			require.NotNil(t, sess)
-			require.Same(t, sessions[0], sess)
-		}
+		m.Require(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // it needs no Middleware around it
+			sess, err := m.Get(r.Context())
+			require.NoError(t, err)
+			_, _ = io.WriteString(w, sess.Data.Username)
+		})).ServeHTTP(w, r)
+		require.Empty(t, w.Result().Cookies())
+		return w.Code, w.Body.String()
 	}
-	cookies := serve(m, inParallel, unknown(0)).Cookies()
-	require.Len(t, cookies, 1)
-	require.Empty(t, serve(m, inParallel, cookies...).Cookies())
+	var seen error
+	custom := newManager(t, c, nil, &session.ManagerOptions{
+		OnMissing: func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/login", http.StatusSeeOther) },
+		OnError:   func(w http.ResponseWriter, _ *http.Request, err error) { seen = err; w.WriteHeader(http.StatusTeapot) },
+	})
+	requireStatus := func(want int, m *session.Manager[user], cookies ...*http.Cookie) {
+		t.Helper()
+		status, text := welcome(m, cookies...)
+		require.Equal(t, want, status)
+		require.NotContains(t, text, "LOADING")
+	}
+	_, text := welcome(m, cookie)
+	require.Equal(t, "tanaka", text)
+	require.Equal(t, 1, n.Trips())
+	requireStatus(http.StatusUnauthorized, m)
+	requireStatus(http.StatusSeeOther, custom)
 
-	require.NoError(t, c.Set(ctx, "session:"+id(cookies[0]), "unreadable", 0).Err())
-	require.Empty(t, serve(m, func(w http.ResponseWriter, r *http.Request) {
-		require.ErrorContains(t, second(m.GetOrStart(w, r)), "WRONGTYPE")
-	}, cookies...).Cookies(), "a failure starts no session")
-	require.EqualValues(t, 1, c.DBSize(ctx).Val())
+	s.Mini.SetError("LOADING Redis is loading the dataset in memory")
+	requireStatus(http.StatusServiceUnavailable, m, cookie) // it is unknown if the user is logged in
+	requireStatus(http.StatusUnauthorized, m)               // a request without a cookie does not need Redis
+	requireStatus(http.StatusTeapot, custom, cookie)
+	require.ErrorContains(t, seen, "LOADING")
+	require.NotErrorIs(t, seen, session.ErrNotFound)
+
+	serve(m, func(w http.ResponseWriter, r *http.Request) {
+		require.Error(t, second(m.Get(r.Context())))
+		require.Error(t, second(m.Start(w, r, tanaka)))
+		require.Error(t, m.End(w, r))
+		require.Len(t, w.Header()["Set-Cookie"], 1)
+		require.Contains(t, w.Header()["Set-Cookie"][0], "Max-Age=0", "the cookie is cleared all the same")
+		s.Mini.SetError("")
+		require.NoError(t, second(m.Get(r.Context())), "a later call tries again")
+	}, cookie)
 }

@@ -3,8 +3,11 @@ package session_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -129,4 +132,81 @@ func TestLogHandlerCallsGet(t *testing.T) {
 	require.NoError(t, c.Set(ctx, "session:~user:42", "theirs", 0).Err())
 	require.Equal(t, http.StatusOK, statusOf(m.RequireUser(okay), cookie))
 	require.ErrorContains(t, nested, "still being loaded")
+}
+
+// Tokens in an address or a form get into logs, and other sites can send them.
+func TestTokenOutsideTheCookie(t *testing.T) {
+	t.Parallel()
+	m := newManager(t, redistest.Mini(t).Client(t), nil, nil)
+	cookie := login(t, m, tanaka)
+	form := cookie.Name + "=" + cookie.Value
+	r := httptest.NewRequest(http.MethodPost, "https://example.com/?"+form, strings.NewReader(form))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	r.Header.Set("Authorization", "Bearer "+cookie.Value)
+	r.Header.Set(cookie.Name, cookie.Value)
+	serveRequest(m, func(_ http.ResponseWriter, r *http.Request) {
+		require.ErrorIs(t, second(m.Get(r.Context())), session.ErrNotFound)
+	}, r)
+}
+
+// A browser sends all cookies of a name whose path and domain match. The one that opens a session counts.
+func TestTwoCookiesOfOneName(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	n := redistest.Count(c)
+	m := newManager(t, c, nil, nil)
+	good, stale, odd := login(t, m, tanaka), unknown(0), &http.Cookie{Name: "__Host-session", Value: "x"}
+	for _, cookies := range [][]*http.Cookie{{good, stale}, {stale, good}, {odd, stale, stale, odd, good}} {
+		got, err := current(m, cookies...)
+		require.NoError(t, err)
+		require.Equal(t, tanaka, got)
+	}
+	var many []*http.Cookie
+	for i := range 50 {
+		many = append(many, unknown(i))
+	}
+	n.Reset()
+	require.ErrorIs(t, second(current(m, many...)), session.ErrNotFound)
+	require.LessOrEqual(t, n.Trips(), 4)
+}
+
+func TestSecretInAPrintedContext(t *testing.T) {
+	t.Parallel()
+	m := newManager(t, redistest.Mini(t).Client(t), nil, nil)
+	cookie := login(t, m, tanaka)
+	serve(m, func(_ http.ResponseWriter, r *http.Request) {
+		require.NoError(t, second(m.Get(r.Context())))
+		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
+			require.NotContains(t, fmt.Sprintf(verb, r.Context()), cookie.Value[21:], verb)
+		}
+	}, cookie)
+}
+
+func TestBearer(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	m := newManager(t, c, nil, &session.ManagerOptions{Bearer: true})
+	cookie, app := login(t, m, user{Username: "cookie"}), login(t, m, user{Username: "header"})
+	request := func(header string, h http.HandlerFunc) {
+		r := httptest.NewRequest(http.MethodGet, "https://example.com/", nil)
+		r.Header.Set("Authorization", header)
+		serveRequest(m, h, r, cookie)
+	}
+	for header, want := range map[string]string{
+		"": "cookie", "Basic dTpw": "cookie", "Bearer x": "", "Bearer": "",
+		"Bearer " + app.Value: "header", "bearer   " + app.Value + " ": "header",
+	} {
+		request(header, func(_ http.ResponseWriter, r *http.Request) {
+			sess, err := m.Get(r.Context())
+			if want == "" {
+				require.ErrorIs(t, err, session.ErrNotFound, header)
+				return
+			}
+			require.NoError(t, err, header)
+			require.Equal(t, want, sess.Data.Username, header)
+		})
+	}
+	request("Bearer "+app.Value, func(w http.ResponseWriter, r *http.Request) { require.NoError(t, m.End(w, r)) })
+	requireGone(t, c, id(app))
+	require.True(t, exists(t, c, id(cookie)))
 }

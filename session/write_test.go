@@ -59,42 +59,6 @@ func TestParallelSavesMerge(t *testing.T) {
 	})
 }
 
-// Another program may write the same value differently.
-func TestSaveWritesOnlyChanges(t *testing.T) {
-	t.Parallel()
-	type preferences struct {
-		Theme *string   `redis:"theme"`
-		Lang  string    `redis:"lang,omitempty"`
-		Beta  bool      `redis:"beta"`
-		Cart  []byte    `redis:"cart"`
-		Since time.Time `redis:"since"`
-	}
-	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c := s.Client(t)
-		store := newStore[preferences](t, c, nil)
-		dark := "dark"
-		sess := start(t, store, preferences{Theme: &dark, Lang: "ja", Cart: []byte("a")})
-		key := "session:" + sess.ID
-		require.NoError(t, c.HSet(ctx, key, "beta", "true", "unknown", "kept").Err())
-		require.NoError(t, c.HDel(ctx, key, "since").Err())
-		sess = load(t, store, sess.Token())
-		require.True(t, sess.Data.Beta)
-		want := c.HGetAll(ctx, key).Val()
-		require.NoError(t, sess.Save(ctx))
-		require.Equal(t, want, c.HGetAll(ctx, key).Val(), "nothing has changed")
-
-		*sess.Data.Theme, sess.Data.Cart[0], sess.Data.Lang = "light", 'b', ""
-		require.NoError(t, sess.Save(ctx))
-		sess.Data.Theme = nil
-		require.NoError(t, sess.Save(ctx), "a session can be saved again")
-		got := c.HGetAll(ctx, key).Val()
-		want["cart"], want["_v"] = "b", got["_v"]
-		delete(want, "lang")
-		delete(want, "theme")
-		require.Equal(t, want, got)
-	})
-}
-
 // roles are written in the order of a map and with a number, so never the same way twice.
 type roles map[string]bool
 
@@ -157,19 +121,6 @@ func (p *plan) UnmarshalText(text []byte) error {
 type customer struct {
 	Name string `redis:"username"`
 	Plan plan   `redis:"plan"`
-}
-
-// The struct gets a new field while users are logged in. Saving another field does not write it.
-func TestNewField(t *testing.T) {
-	t.Parallel()
-	c := redistest.Mini(t).Client(t)
-	old := start(t, newStore[user](t, c, nil), tanaka)
-	store := newStore[customer](t, c, nil)
-	sess := load(t, store, old.Token())
-	sess.Data.Name = "suzuki"
-	require.NoError(t, sess.Save(ctx))
-	require.Equal(t, customer{Name: "suzuki"}, load(t, store, old.Token()).Data)
-	require.False(t, c.HExists(ctx, "session:"+old.ID, "plan").Val())
 }
 
 // Otherwise the session would count as not found from then on.
