@@ -412,7 +412,12 @@ func ExampleOptions() {
 		log.Fatal(err)
 	}
 	fmt.Println("without use, the session ends after", sess.ExpiresAt.Sub(sess.LastSeen))
-	// Output: without use, the session ends after 5m0s
+	if time.Since(sess.CreatedAt) < 10*time.Minute {
+		fmt.Println("the login is recent enough for a payment")
+	}
+	// Output:
+	// without use, the session ends after 5m0s
+	// the login is recent enough for a payment
 }
 
 // The first login is valid for all subdomains of a shop. The second also works on pages that other
