@@ -1,14 +1,20 @@
-.PHONY: test race long bench bench-full bench-packages fuzz soak lint screenshot demos ci
+.PHONY: test slow race long costs bench bench-full bench-packages fuzz soak lint screenshot demos ci
 
-test: ## all tests; those that need redis-server are skipped without it
+test: ## the quick tests; those that need redis-server are skipped without it
 	go test ./...
 	@command -v redis-server >/dev/null || echo "WARNING: redis-server is not on PATH, so the tests on real Redis, Cluster and Sentinel were skipped." >&2
 
+slow: ## all tests
+	REDISPATTERNS_SLOW=1 go test ./...
+
 race:
-	go test -count=1 -race -shuffle=on ./...
+	REDISPATTERNS_SLOW=1 go test -count=1 -race -shuffle=on ./...
 
 long: ## tests with random input, ten times longer
 	REDISPATTERNS_LONG=1 go test -count=1 -timeout=20m ./session ./ratelimit ./ranking ./lock ./internal/test/system
+
+costs: ## round trips, Redis's instructions and stored bytes of each common operation; needs valgrind
+	go run ./internal/test/costs
 
 bench: ## this library compared with others and with plain go-redis, in less than three minutes
 	cd internal/test/peerbench && go run . -short
