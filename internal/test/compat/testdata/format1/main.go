@@ -1,4 +1,4 @@
-// Format1 compiles only against release 0054270. It writes every kind of data to the Redis whose
+// Format1 compiles only against release 0.1. It writes every kind of data to the Redis whose
 // addresses are its arguments, and prints its tokens and what it reads of its boards, as JSON.
 package main
 
