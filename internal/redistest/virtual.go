@@ -9,10 +9,13 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/memconn"
 )
 
 // Virtual runs fn in a synctest bubble with a miniredis that shares its clock. time.Sleep returns
-// as soon as all goroutines wait, and keys expire.
+// as soon as all goroutines wait, and keys expire. It connects as package memredis does, but leaves
+// expiry to miniredis, so that tests can use Server.Mini to read keys and to set the server's clock.
 func Virtual(t *testing.T, fn func(t *testing.T, s *Server)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -23,7 +26,9 @@ func Virtual(t *testing.T, fn func(t *testing.T, s *Server)) {
 			// The address is numeric because a resolver would be outside the bubble.
 			Addr:     "127.0.0.1:6379",
 			PoolSize: 1000, // a call that waits for a connection may get a timer from another bubble
-			Dialer:   func(context.Context, string, string) (net.Conn, error) { return m.Dial() },
+			Dialer: func(context.Context, string, string) (net.Conn, error) {
+				return memconn.Dial(memconn.Start(m), nil), nil
+			},
 		}})
 	})
 }
