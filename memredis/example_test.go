@@ -46,6 +46,6 @@ func ExampleClient_SetDown() {
 	rdb.SetDown(false)
 	fmt.Println("after the outage:", rdb.Get(ctx, "greeting").Val())
 	// Output:
-	// during the outage: dial memredis: connection refused (SetDown)
+	// during the outage: dial memredis: connection refused (simulated outage)
 	// after the outage: hello
 }

@@ -18,7 +18,6 @@ package memredis
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"sync"
 	"syscall"
@@ -71,9 +70,8 @@ func New() *Client {
 // "connection refused" and are not executed. Subscriptions and blocking commands lose their
 // connections, and a call that is under way may lose its reply.
 //
-// The server keeps its data, and TTLs keep running. After SetDown(false) the first command succeeds,
-// however many have failed. A rate limiter whose circuit breaker has opened, after three failed calls,
-// recovers as it does from a real outage: in the background, within a second.
+// The server keeps its data, and TTLs keep running. After SetDown(false) the first call succeeds,
+// however many have failed.
 func (c *Client) SetDown(down bool) { c.link.gate.SetShut(down) }
 
 // Close closes the client and stops the server, whose data is lost. It waits for the server's
@@ -100,10 +98,19 @@ type link struct {
 // nothing was sent.
 func (l *link) Allow() error {
 	if l.gate.IsShut() {
-		return &net.OpError{Op: "dial", Net: "memredis", Err: fmt.Errorf("%w (SetDown)", syscall.ECONNREFUSED)}
+		return &net.OpError{Op: "dial", Net: "memredis", Err: outageError{}}
 	}
 	return nil
 }
+
+// An outageError is the cause of each failure during an outage.
+type outageError struct{}
+
+func (outageError) Error() string { return "connection refused (simulated outage)" }
+func (outageError) Unwrap() error { return syscall.ECONNREFUSED }
+
+// Simulated tells internal/rediscall not to retry.
+func (outageError) Simulated() {}
 
 // ReportResult completes [redis.Limiter].
 func (l *link) ReportResult(error) {}

@@ -242,12 +242,47 @@ func TestSetDownIsAnOutageForThePackages(t *testing.T) {
 		require.Zero(t, use())
 
 		rdb.SetDown(true)
-		for range 5 { // opens the limiter's circuit breaker
+		for range 10 { // in a real outage, these would open the limiter's circuit breaker
 			use()
 		}
 		rdb.SetDown(false)
-		time.Sleep(time.Second)
 		require.Zero(t, use())
+
+		rdb.SetDown(true)
+		for range 10 { // synctest fails the test if a probe or a clean-up outlives Close
+			use()
+		}
+	})
+}
+
+// A loop that relied on the pauses between retries would spin here, and time would stand still.
+func TestWaitersOutliveSetDown(t *testing.T) {
+	inBubble(t, func(t *testing.T, rdb *memredis.Client) {
+		ctx := t.Context()
+		limiter, err := ratelimit.NewTokenBucket(rdb, "api", ratelimit.PerSecond(1), nil)
+		require.NoError(t, err)
+		locks, err := lock.New(rdb, nil)
+		require.NoError(t, err)
+		defer locks.Close()
+		lease, err := locks.Mutex("report").Lock(ctx)
+		require.NoError(t, err)
+
+		var waiters sync.WaitGroup
+		for range 5 {
+			waiters.Go(func() {
+				_, err := limiter.Wait(ctx, "partner")
+				assert.NoError(t, err)
+			})
+		}
+		waiters.Go(func() {
+			assert.NoError(t, lock.Do(ctx, locks.Mutex("report").Lock, func(context.Context, *lock.Lease) error { return nil }))
+		})
+		time.Sleep(500 * time.Millisecond)
+		rdb.SetDown(true)
+		time.Sleep(2 * time.Second)
+		rdb.SetDown(false)
+		require.NoError(t, lease.Release(ctx))
+		waiters.Wait()
 	})
 }
 

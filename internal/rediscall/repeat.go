@@ -55,7 +55,7 @@ func repeat[T any](
 		case !temporary && !unsent:
 			sent = true
 		}
-		if errors.Is(err, redis.ErrClosed) || !retries.wait(ctx, err) {
+		if errors.Is(err, redis.ErrClosed) || has[simulatedError](err) || !retries.wait(ctx, err) {
 			return none, err
 		}
 		cause = err

@@ -97,8 +97,12 @@ func TestEveryNameIsInAnExample(t *testing.T) {
 		f := &ast.File{Name: ast.NewIdent(name), Decls: exported(t, folder)}
 		ast.Inspect(f, func(n ast.Node) bool {
 			switch n := n.(type) {
+			case *ast.GenDecl:
+				return !strings.Contains(n.Doc.Text(), "Deprecated:")
 			case *ast.ValueSpec:
-				check(name+".", n.Names...)
+				if !strings.Contains(n.Doc.Text(), "Deprecated:") {
+					check(name+".", n.Names...)
+				}
 			case *ast.FuncDecl:
 				if n.Recv == nil {
 					check(name+".", n.Name)
