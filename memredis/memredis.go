@@ -11,7 +11,12 @@
 // # Not for production
 //
 // The data ends with the process, and no other process can see it. miniredis remembers the name of
-// every key that it ever had, so memory grows without bound. And it is slow.
+// every key that it ever had, so memory grows without bound.
+//
+// It is slow, too. Each script starts a Lua interpreter, so a rate-limit decision takes about three
+// times as long as with a Redis on the same machine. The number of keys adds nothing to that, with
+// these exceptions: every command visits all keys while a client uses WATCH or waits in a blocking
+// command, and for good once a client has used another database or the TTL of a hash field.
 //
 // [miniredis]: https://pkg.go.dev/github.com/alicebob/miniredis/v2
 package memredis
