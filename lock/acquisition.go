@@ -85,7 +85,8 @@ func (t turn) Unlock() { <-t }
 // first request, so that it can release a lock that no caller got. It reports whether others of this
 // process wait, or did a moment ago.
 func (l *Locker) newAcquisition(ctx context.Context, s *lockSpec) (a *acquisition, contended bool) {
-	a = &acquisition{spec: s, ctx: ctx, secret: rediscall.Secret(l.newToken()), called: time.Now(), releasing: make(turn, 1)}
+	token := rediscall.Secret(l.newToken())
+	a = &acquisition{spec: s, ctx: ctx, secret: token, called: time.Now(), releasing: make(turn, 1)}
 	a.lease.impl = a
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -128,7 +128,7 @@ func (s *lockSpec) tryCleanup(ctx context.Context, op string, undo func(context.
 }
 
 const (
-	maxOrphans = 10_000 // the others expire by themselves
+	maxOrphans = 10_000 // This many locks can wait for a sweep.
 	sweepPause = 3 * time.Second
 )
 

@@ -140,7 +140,8 @@ func (o *Once) spec(id string) (*lockSpec, error) {
 	); err != nil {
 		return nil, err
 	}
-	s := &lockSpec{locker: o.locker, name: o.name + ":" + id, kind: once, permits: 1, ttl: o.locker.opts.TTL, millis: o.locker.ttl}
-	s.setKeys(o.locker.opts.Prefix, lockfmt.OncePrefix+s.name)
+	l := o.locker
+	s := &lockSpec{locker: l, name: o.name + ":" + id, kind: once, permits: 1, ttl: l.opts.TTL, millis: l.ttl}
+	s.setKeys(l.opts.Prefix, lockfmt.OncePrefix+s.name)
 	return s, nil
 }

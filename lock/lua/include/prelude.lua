@@ -26,7 +26,8 @@ local published -- the reply to the latest PUBLISH: a number, or an error
 
 -- tell sends a message to the process that made the token.
 local function tell(word, token)
-  published = redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, locker_id_len), word .. ' ' .. token .. ' ' .. lock)
+  local channel = ARGV[1] .. string.sub(token, 1, locker_id_len)
+  published = redis.pcall('PUBLISH', channel, word .. ' ' .. token .. ' ' .. lock)
 end
 
 -- admits reports whether one more may hold the lock. If the set of holders was evicted, their
