@@ -14,12 +14,31 @@
 // hourly, daily, weekly, monthly and all-time boards. [Leaderboard.IncrementOnce] takes an idempotency
 // key, for events that may be delivered twice.
 //
-// Calls on up to 1000 members are atomic. Larger ones, such as [Leaderboard.Replace] and
-// [Leaderboard.Merge], work in chunks so that they do not block Redis, and stop when their context is done.
-//
 // Scores are float64. Sums of fractions drift (0.1 + 0.2 is not 0.3), so count in whole numbers,
 // such as cents. They are exact up to 2^53.
 //
 // The guide shows a program for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/leaderboards.md
+//
+// # Large boards
+//
+// Calls on many members work in chunks, so that no command blocks Redis for more than about 50 ms. They
+// stop when their context is done. With concurrent writes, this is what chunks change:
+//
+//	Call                         Atomic up to    Beyond that
+//	Top, Range, Around, Between  1000 rows       a member whose score changes can be missing
+//	All                          500 rows        such a member can be missing or appear twice
+//	GetMany, SetMany, Remove     1000 members    each chunk is atomic
+//	Merge                        20 000 members  see Merge; the limit is 8000 with Dense
+//
+// If Replace, Merge or Clear falls between two chunks, a read starts again, and All returns an error.
+//
+// A board that was never written with [Dense] lacks the index of its scores. A Dense read then counts in
+// chunks if more than 1000 members are ahead, and can be off by the scores that change meanwhile. The first
+// Dense write builds the index, and takes as long as that needs.
+//
+// Three things can block Redis for seconds per million members:
+//   - a Merge whose target is also a source;
+//   - a Merge by a user whose ACL denies ZSCAN, ZMSCORE or PERSIST;
+//   - the expiry of a board, unless the server has "lazyfree-lazy-expire yes".
 package ranking

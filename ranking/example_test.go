@@ -2,55 +2,25 @@ package ranking_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
+	"maps"
+	"math"
+	"slices"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/memredis"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
-// addr is that of a Redis for the examples.
-var addr = func() string {
-	m := miniredis.NewMiniRedis()
-	if err := m.Start(); err != nil {
-		log.Fatal(err)
-	}
-	return m.Addr()
-}()
-
-// newExample returns a board with some players.
-func newExample(ctx context.Context, client redispatterns.Client, name string, opts *ranking.Options) *ranking.Leaderboard {
-	board, err := ranking.New(client, name, opts)
-	if err != nil {
-		log.Fatal(err)
-	}
-	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 70, "dave": 20, "erin": 10})
-	if err != nil {
-		log.Fatal(err)
-	}
-	return board
-}
-
-func printEntries(entries []ranking.Entry) {
-	for _, e := range entries {
-		fmt.Println(e.Rank, e.Member, e.Score)
-	}
-}
-
 func ExampleNew() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	board, err := ranking.New(client, "game", nil)
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -61,24 +31,20 @@ func ExampleNew() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Printf("number %d of %d\n", update.Rank, update.Total)
-	// Output: number 1 of 2
+	fmt.Printf("bob is number %d of %d\n", update.Rank, update.Total)
+	// Output: bob is number 1 of 2
 }
 
-// A tournament has three prizes. Of two players with the same score, the first to reach it wins.
-// The board keeps only the best thousand.
+// Of two players with the same score, the first to reach it wins. The board keeps only the best thousand.
 func ExampleOptions() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	board, err := ranking.New(rdb, "game", &ranking.Options{Ties: ranking.EarliestFirst, MaxSize: 1000})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board, err := ranking.New(client, "tournament", &ranking.Options{Ties: ranking.EarliestFirst, MaxSize: 1000})
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, player := range []string{"zoe", "bob", "alice"} {
+	for _, player := range []string{"bob", "zoe", "alice"} {
 		if _, err := board.SetBest(ctx, player, 500); err != nil {
 			log.Fatal(err)
 		}
@@ -87,47 +53,129 @@ func ExampleOptions() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	printEntries(winners)
+	for _, e := range winners {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
 	// Output:
-	// 1 zoe 500
-	// 2 bob 500
-	// 3 alice 500
+	// 1. bob 500
+	// 2. zoe 500
+	// 3. alice 500
 }
 
-func ExampleUpdate_Climbed() {
+// Three rules for ties can share a board.
+func ExampleTies() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	for _, rule := range []struct {
+		name string
+		ties ranking.Ties
+	}{{"ByName", ranking.ByName}, {"Competition", ranking.Competition}, {"Dense", ranking.Dense}} {
+		board, err := ranking.New(rdb, "game", &ranking.Options{Ties: rule.ties})
+		if err != nil {
+			log.Fatal(err)
+		}
+		if err := board.SetMany(ctx, map[string]float64{"alice": 300, "bob": 200, "zoe": 200, "dave": 100}); err != nil {
+			log.Fatal(err)
+		}
+		entries, err := board.Top(ctx, 10)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Print(rule.name, ":")
+		for _, e := range entries {
+			fmt.Printf(" %d. %s", e.Rank, e.Member)
+		}
+		fmt.Println()
+	}
+	// Output:
+	// ByName: 1. alice 2. zoe 3. bob 4. dave
+	// Competition: 1. alice 2. zoe 2. bob 4. dave
+	// Dense: 1. alice 2. zoe 2. bob 3. dave
+}
+
+func ExampleLeaderboard_Increment() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "climb", nil)
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
+	if err != nil {
+		log.Fatal(err)
+	}
 	update, err := board.Increment(ctx, "dave", 60)
 	if errors.Is(err, ranking.ErrNoReply) {
-		log.Print("the score may or may not have been added")
+		log.Fatal("the points may or may not have been added; IncrementOnce could be repeated")
 	}
 	if err != nil {
 		log.Fatal(err)
 	}
-	if places := update.Climbed(); places > 0 {
-		fmt.Printf("you climbed %d places, from %d to %d\n", places, update.Previous.Rank, update.Rank)
+	fmt.Printf("dave climbed %d places, from %d to %d\n", update.Climbed(), update.Previous.Rank, update.Rank)
+	// Output: dave climbed 2 places, from 4 to 2
+}
+
+// An event that is delivered twice counts once.
+func ExampleLeaderboard_IncrementOnce() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
 	}
-	// Output: you climbed 2 places, from 4 to 2
+	for _, match := range []string{"match:1", "match:1", "match:2"} {
+		update, err := board.IncrementOnce(ctx, "alice", 200, match)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("after %s, alice has %.0f points\n", match, update.Score)
+	}
+	// Output:
+	// after match:1, alice has 200 points
+	// after match:1, alice has 200 points
+	// after match:2, alice has 400 points
+}
+
+// The winner gains what the loser loses. Both ratings change, or neither.
+func ExampleLeaderboard_IncrementMany() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := board.SetMany(ctx, map[string]float64{"alice": 1500, "bob": 1510}); err != nil {
+		log.Fatal(err)
+	}
+	if err := board.IncrementMany(ctx, map[string]float64{"alice": 16, "bob": -16}); err != nil {
+		log.Fatal(err)
+	}
+	entries, err := board.Top(ctx, 10)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, e := range entries {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
+	// Output:
+	// 1. alice 1516
+	// 2. bob 1494
 }
 
 // The best result counts: the longest jump and the fastest lap.
 func ExampleLeaderboard_SetBest() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	jumps, err := ranking.New(rdb, "jumps", &ranking.Options{Order: ranking.HighestFirst}) // the default
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	jumps, err := ranking.New(client, "jumps", &ranking.Options{Order: ranking.HighestFirst}) // the default
-	if err != nil {
-		log.Fatal(err)
-	}
-	laps, err := ranking.New(client, "laps", &ranking.Options{Order: ranking.LowestFirst})
+	laps, err := ranking.New(rdb, "laps", &ranking.Options{Order: ranking.LowestFirst})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -140,466 +188,504 @@ func ExampleLeaderboard_SetBest() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(jump.Score, lap.Score)
+		fmt.Printf("records: %v m and %v s\n", jump.Score, lap.Score)
 	}
 	// Output:
-	// 6.5 92.5
-	// 7.25 88.25
-	// 7.25 88.25
-}
-
-// An event that is delivered twice counts once.
-func ExampleLeaderboard_IncrementOnce() {
-	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	board, err := ranking.New(client, "orders", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	for range 2 {
-		update, err := board.IncrementOnce(ctx, "alice", 200, "order:12345")
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println(update.Score)
-	}
-	// Output:
-	// 200
-	// 200
-}
-
-func ExampleLeaderboard_SetMany() {
-	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	board, err := ranking.New(client, "exam", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	if err := board.SetMany(ctx, map[string]float64{"alice": 99, "bob": 95}); err != nil {
-		log.Fatal(err)
-	}
-	top, err := board.Top(ctx, 10)
-	if err != nil {
-		log.Fatal(err)
-	}
-	printEntries(top)
-	// Output:
-	// 1 alice 99
-	// 2 bob 95
+	// records: 6.5 m and 92.5 s
+	// records: 7.25 m and 88.25 s
+	// records: 7.25 m and 88.25 s
 }
 
 func ExampleLeaderboard_Get() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "get", &ranking.Options{Ties: ranking.Competition})
-	standing, err := board.Get(ctx, "dave")
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Printf("number %d of %d\n", standing.Rank, standing.Total)
-	_, err = board.Get(ctx, "nobody")
-	fmt.Println(errors.Is(err, ranking.ErrNotFound))
+	for _, player := range []string{"dave", "zoe"} {
+		standing, err := board.Get(ctx, player)
+		switch {
+		case errors.Is(err, ranking.ErrNotFound):
+			fmt.Println(player, "has not played")
+		case err != nil:
+			log.Fatal(err)
+		default:
+			fmt.Printf("%s is number %d of %d\n", player, standing.Rank, standing.Total)
+		}
+	}
 	// Output:
-	// number 4 of 5
-	// true
+	// dave is number 4 of 5
+	// zoe has not played
 }
 
 // Friends are ranked among all players, and listed best first.
-func ExampleLeaderboard_GetMany_friends() {
+func ExampleLeaderboard_GetMany() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "friends", nil)
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
+	if err != nil {
+		log.Fatal(err)
+	}
 	friends, err := board.GetMany(ctx, "dave", "alice", "somebody who has not played")
 	if err != nil {
 		log.Fatal(err)
 	}
-	printEntries(friends)
+	for _, e := range friends {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
 	// Output:
-	// 1 alice 90
-	// 4 dave 20
+	// 1. alice 90
+	// 4. dave 20
 }
 
-// The names and pictures of players are in hashes of the application. One more round trip reads
-// them all.
-func ExampleLeaderboard_Top_profiles() {
+// Members are IDs, because a display name can change. One more round trip reads the names.
+func ExampleLeaderboard_Top() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "profiles", nil)
-	client.HSet(ctx, "user:alice", "name", "Alice A.", "avatar", "cat.png")
-	client.HSet(ctx, "user:carol", "name", "Carol C.", "avatar", "dog.png")
+	if err := board.SetMany(ctx, map[string]float64{"player:1": 70, "player:2": 90}); err != nil {
+		log.Fatal(err)
+	}
+	if err := rdb.HSet(ctx, "names", "player:1", "Alice", "player:2", "Bob").Err(); err != nil {
+		log.Fatal(err)
+	}
 
-	top, err := board.Top(ctx, 2)
+	entries, err := board.Top(ctx, 10)
 	if err != nil {
 		log.Fatal(err)
 	}
-	profiles := make([]*redis.SliceCmd, len(top))
-	_, err = client.Pipelined(ctx, func(p redis.Pipeliner) error {
-		for i, e := range top {
-			profiles[i] = p.HMGet(ctx, "user:"+e.Member, "name", "avatar")
-		}
-		return nil
-	})
+	players := make([]string, len(entries))
+	for i, e := range entries {
+		players[i] = e.Member
+	}
+	names, err := rdb.HMGet(ctx, "names", players...).Result()
 	if err != nil {
 		log.Fatal(err)
 	}
-	for i, e := range top {
-		var profile struct {
-			Name   string `redis:"name"`
-			Avatar string `redis:"avatar"`
-		}
-		if err := profiles[i].Scan(&profile); err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println(e.Rank, profile.Name, profile.Avatar, e.Score)
+	for i, e := range entries {
+		fmt.Printf("%d. %v %.0f\n", e.Rank, names[i], e.Score)
 	}
 	// Output:
-	// 1 Alice A. cat.png 90
-	// 2 Carol C. dog.png 70
+	// 1. Bob 90
+	// 2. Alice 70
 }
 
 func ExampleLeaderboard_Range() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "pages", &ranking.Options{Ties: ranking.Competition})
-	const page, size = 2, 2 // the second page
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
+	if err != nil {
+		log.Fatal(err)
+	}
+	const page, size = 2, 2
 	entries, err := board.Range(ctx, (page-1)*size+1, page*size)
 	if err != nil {
 		log.Fatal(err)
 	}
-	printEntries(entries)
-	// Output:
-	// 2 bob 70
-	// 4 dave 20
-}
-
-func ExampleLeaderboard_Around() {
-	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	total, err := board.Count(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "neighbors", nil)
+	fmt.Printf("page %d of %d\n", page, (total+size-1)/size)
+	for _, e := range entries {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
+	// Output:
+	// page 2 of 3
+	// 3. carol 50
+	// 4. dave 20
+}
+
+func ExampleLeaderboard_Around() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
+	if err != nil {
+		log.Fatal(err)
+	}
 	entries, err := board.Around(ctx, "dave", 1, 1)
 	if err != nil {
 		log.Fatal(err)
 	}
-	printEntries(entries)
+	for _, e := range entries {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
 	// Output:
-	// 3 bob 70
-	// 4 dave 20
-	// 5 erin 10
+	// 3. carol 50
+	// 4. dave 20
+	// 5. erin 10
 }
 
-// An endless list continues after the last row that a player has seen. So it shows each member once,
-// although scores change.
-func ExampleLeaderboard_Between_endlessList() {
+// The silver league has the players with 20 to 79 points.
+func ExampleLeaderboard_Between() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	board, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "endless", nil)
-	shown := map[string]bool{} // the client of a web page sends these with its request
-	next := func(from float64, n int) (page []ranking.Entry) {
-		entries, err := board.Between(ctx, 0, from, n+len(shown))
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
+	if err != nil {
+		log.Fatal(err)
+	}
+	silver, err := board.Between(ctx, 20, 79, 100)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, e := range silver {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
+	// Output:
+	// 2. bob 70
+	// 3. carol 50
+	// 4. dave 20
+}
+
+// A percentile is the share of players who are at least as good.
+func ExampleLeaderboard_CountBetween() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	scores := map[string]float64{}
+	for i := range 100 {
+		scores[fmt.Sprint("player:", i)] = float64(i)
+	}
+	if err := board.SetMany(ctx, scores); err != nil {
+		log.Fatal(err)
+	}
+
+	standing, err := board.Get(ctx, "player:97")
+	if err != nil {
+		log.Fatal(err)
+	}
+	atLeastAsGood, err := board.CountBetween(ctx, standing.Score, math.Inf(1))
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("top %.0f %%\n", math.Ceil(100*float64(atLeastAsGood)/float64(standing.Total)))
+	// Output: top 3 %
+}
+
+func ExampleLeaderboard_RankOf() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = board.SetMany(ctx, map[string]float64{"alice": 90, "bob": 70, "carol": 50, "dave": 20, "erin": 10})
+	if err != nil {
+		log.Fatal(err)
+	}
+	rank, err := board.RankOf(ctx, 60)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("60 points would be number", rank)
+	// Output: 60 points would be number 3
+}
+
+func ExampleLeaderboard_Watch() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := board.Set(ctx, "alice", 10); err != nil {
+		log.Fatal(err)
+	}
+	for top, err := range board.Watch(ctx, 1, 10*time.Millisecond) {
 		if err != nil {
+			log.Print(err) // the next poll may succeed
+			continue
+		}
+		fmt.Println(top[0].Member, "leads")
+		if top[0].Member == "bob" {
+			break
+		}
+		if _, err := board.Set(ctx, "bob", 20); err != nil {
 			log.Fatal(err)
 		}
-		for _, e := range entries {
-			if !shown[e.Member] && len(page) < n {
-				shown[e.Member] = true
-				page = append(page, e)
-			}
-		}
-		return page
 	}
-	first := next(1e9, 2)
-	printEntries(first)
-	if _, err := board.Set(ctx, "erin", 100); err != nil { // everybody moves down
-		log.Fatal(err)
-	}
-	printEntries(next(first[len(first)-1].Score, 2))
 	// Output:
-	// 1 alice 90
-	// 2 carol 70
-	// 4 bob 70
-	// 5 dave 20
-}
-
-func ExampleLeaderboard_Remove() {
-	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	board := newExample(ctx, client, "guests", nil)
-	if err := board.Remove(ctx, "dave", "erin", "nobody"); err != nil {
-		log.Fatal(err)
-	}
-	n, err := board.Count(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Println(n, "are left")
-	// Output: 3 are left
-}
-
-// A season is a board with a name of its own. The last one can be read for as long as it is kept.
-func ExampleLeaderboard_Merge_seasons() {
-	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	autumn, winter := newExample(ctx, client, "season:autumn", nil), newExample(ctx, client, "season:winter", nil)
-	year, err := ranking.New(client, "year", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	if err := year.Merge(ctx, ranking.Sum, autumn, winter); err != nil {
-		log.Fatal(err)
-	}
-	winner, err := year.Top(ctx, 1)
-	if err != nil {
-		log.Fatal(err)
-	}
-	printEntries(winner)
-	if err := autumn.Clear(ctx); err != nil {
-		log.Fatal(err)
-	}
-	// Output: 1 alice 180
+	// alice leads
+	// bob leads
 }
 
 // The sum, the worst and the best of a player's scores in two rounds.
-func ExampleAggregate() {
+func ExampleLeaderboard_Merge() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	var rounds []*ranking.Leaderboard
+	for i, score := range []float64{10, 95} {
+		round, err := ranking.New(rdb, fmt.Sprint("{cup}:round:", i), nil) // the tag is for Redis Cluster
+		if err != nil {
+			log.Fatal(err)
+		}
+		if _, err := round.Set(ctx, "erin", score); err != nil {
+			log.Fatal(err)
+		}
+		rounds = append(rounds, round)
+	}
+	result, err := ranking.New(rdb, "{cup}:result", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	first, second := newExample(ctx, client, "round:1", nil), newExample(ctx, client, "round:2", nil)
-	if _, err := second.Set(ctx, "erin", 95); err != nil {
-		log.Fatal(err)
-	}
-	result, err := ranking.New(client, "rounds", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, how := range []ranking.Aggregate{ranking.Sum, ranking.Min, ranking.Max} {
-		if err := result.Merge(ctx, how, first, second); err != nil {
+	for i, how := range []ranking.Aggregate{ranking.Sum, ranking.Min, ranking.Max} {
+		if err := result.Merge(ctx, how, rounds...); err != nil {
 			log.Fatal(err)
 		}
 		erin, err := result.Get(ctx, "erin")
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(erin.Score)
+		fmt.Println([]string{"sum", "worst", "best"}[i], erin.Score)
 	}
 	// Output:
-	// 105
-	// 10
-	// 95
+	// sum 105
+	// worst 10
+	// best 95
 }
 
-func ExampleLeaderboard_All() {
+// An existing sorted set moves to a board with other options.
+func ExampleLeaderboard_Replace() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	if err := rdb.ZAdd(ctx, "highscores", redis.Z{Member: "alice", Score: 7}, redis.Z{Member: "bob", Score: 5}).Err(); err != nil {
+		log.Fatal(err)
+	}
+	src, err := ranking.New(rdb, "highscores", &ranking.Options{NoPrefix: true})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board := newExample(ctx, client, "export", &ranking.Options{Ties: ranking.Dense})
-	for e, err := range board.All(ctx) {
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println(e.Rank, e.Member)
+	dst, err := ranking.New(rdb, "game", &ranking.Options{Ties: ranking.Dense, Timeout: 30 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := dst.Replace(ctx, src.All(ctx)); err != nil {
+		log.Fatal(err)
+	}
+	if err := src.Clear(ctx); err != nil {
+		log.Fatal(err)
+	}
+	entries, err := dst.Top(ctx, 10)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, e := range entries {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
 	}
 	// Output:
-	// 1 alice
-	// 2 carol
-	// 2 bob
-	// 3 dave
-	// 4 erin
+	// 1. alice 7
+	// 2. bob 5
 }
 
-func ExampleLeaderboard_Watch() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	client, err := redispatterns.Connect(ctx, addr)
+// EarliestFirst stores ties in its own way, so every program must open such a board with that rule.
+func Example_mismatch() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", &ranking.Options{Ties: ranking.EarliestFirst})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	board, err := ranking.New(client, "live", nil)
+	if err := board.SetMany(ctx, map[string]float64{"alice": 5, "bob": 5}); err != nil {
+		log.Fatal(err)
+	}
+	withDefaults, err := ranking.New(rdb, "game", nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	for top, err := range board.Watch(ctx, 3, 10*time.Millisecond) {
-		if err != nil {
-			log.Print(err) // the next poll may succeed
-			continue
-		}
-		fmt.Println(top)
-		if len(top) > 0 {
-			break
-		}
-		if _, err := board.Set(ctx, "alice", 10); err != nil {
-			log.Fatal(err)
-		}
+	if _, err := withDefaults.Top(ctx, 10); errors.Is(err, ranking.ErrMismatch) {
+		fmt.Println(err)
 	}
-	// Output:
-	// []
-	// [{1 alice 10}]
+	// Output: ranking: top "ranking:game": options do not match the board: Options.Ties is ByName, but the board was written with EarliestFirst and Order HighestFirst
 }
 
-// One call counts for the day, the week and all time.
+// One call counts for the day, the week and all time. Days begin at 05:00 in Tokyo, and weeks on Sunday.
 func ExampleNewWindows() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
 	tokyo := time.FixedZone("JST", 9*60*60)
-	scores, err := ranking.NewWindows(client, "score", []ranking.Window{
+	scores, err := ranking.NewWindows(rdb, "game", []ranking.Window{
 		{Period: ranking.Daily, Location: tokyo, DayStart: 5 * time.Hour},
-		{Period: ranking.Weekly, Location: tokyo, DayStart: 5 * time.Hour},
+		{Period: ranking.Weekly, Location: tokyo, DayStart: 5 * time.Hour, WeekStart: new(time.Sunday)},
 		{Period: ranking.AllTime},
 	}, nil)
 	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := scores.Board(ranking.AllTime).Set(ctx, "veteran", 5000); err != nil { // in that window only
 		log.Fatal(err)
 	}
 	updates, err := scores.Increment(ctx, time.Now(), "alice", 100)
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("today:", updates[ranking.Daily].Rank)
-	top, err := scores.Board(ranking.Weekly).Top(ctx, 10)
-	if err != nil {
-		log.Fatal(err)
+	for _, period := range []ranking.Period{ranking.Daily, ranking.Weekly, ranking.AllTime} {
+		fmt.Printf("%v: alice is number %d\n", period, updates[period].Rank)
 	}
-	printEntries(top)
-	standings, err := scores.Get(ctx, "alice")
-	if err != nil {
-		log.Fatal(err)
-	}
-	text, err := json.Marshal(standings)
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Println(string(text))
 	// Output:
-	// today: 1
-	// 1 alice 100
-	// {"alltime":{"rank":1,"member":"alice","score":100,"total":1},"daily":{"rank":1,"member":"alice","score":100,"total":1},"weekly":{"rank":1,"member":"alice","score":100,"total":1}}
+	// daily: alice is number 1
+	// weekly: alice is number 1
+	// alltime: alice is number 2
 }
 
-// Phones send their scores when they are online again. They count for the time of the game.
+// Phones send their scores when they are online again. A score counts for the time of the game, unless it
+// is too late.
 func ExampleWindow() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	scores, err := ranking.NewWindows(client, "quiz", []ranking.Window{
+	scores, err := ranking.NewWindows(rdb, "quiz", []ranking.Window{
 		{Period: ranking.Hourly, Late: 3 * time.Hour},
 		{Period: ranking.Monthly, Late: 24 * time.Hour},
 	}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	played := time.Now().Add(-2 * time.Hour)
-	updates, err := scores.SetBest(ctx, played, "alice", 100)
-	if err != nil {
-		log.Fatal(err) // ErrWindowClosed if both windows are closed
+	for _, hours := range []int{2, 10, 1000} {
+		played := time.Now().Add(-time.Duration(hours) * time.Hour)
+		updates, err := scores.SetBest(ctx, played, "alice", 100)
+		switch {
+		case errors.Is(err, ranking.ErrWindowClosed):
+			fmt.Printf("%d hours ago: too late\n", hours)
+		case err != nil:
+			log.Fatal(err)
+		default:
+			fmt.Printf("%d hours ago: counts for %v\n", hours, slices.Sorted(maps.Keys(updates)))
+		}
 	}
-	fmt.Println(updates[ranking.Hourly].Rank, updates[ranking.Monthly].Rank)
-	// Output: 1 1
-}
-
-// Prizes for last week are awarded when the week accepts no more scores. By default, that is one
-// minute after its end.
-func ExampleWindows_BoardBefore_weeklyPrizes() {
-	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close()
-	scores, err := ranking.NewWindows(client, "contest", []ranking.Window{{Period: ranking.Weekly}}, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	lastWeek := time.Now().AddDate(0, 0, -7)
-	_, err = scores.Set(ctx, lastWeek, "late", 100)
-	fmt.Println(errors.Is(err, ranking.ErrWindowClosed))
-
-	winners, err := scores.BoardBefore(ranking.Weekly, time.Now()).Top(ctx, 3)
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, e := range winners {
-		fmt.Println("prize", e.Rank, "goes to", e.Member)
-	}
-	// Output: true
+	// Output:
+	// 2 hours ago: counts for [hourly monthly]
+	// 10 hours ago: counts for [monthly]
+	// 1000 hours ago: too late
 }
 
 // A cheater disappears from all windows, also from those that have ended and are still kept.
-func ExampleWindows_Remove_cheater() {
+func ExampleWindows_Remove() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
 	ctx := context.Background()
-	client, err := redispatterns.Connect(ctx, addr)
+	scores, err := ranking.NewWindows(rdb, "game", []ranking.Window{{Period: ranking.Daily}, {Period: ranking.AllTime}}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
-	scores, err := ranking.NewWindows(client, "fair", []ranking.Window{{Period: ranking.Daily}, {Period: ranking.AllTime}}, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	if _, err := scores.SetBest(ctx, time.Now(), "mallory", 1e9); err != nil {
-		log.Fatal(err)
-	}
-	if _, err := scores.IncrementOnce(ctx, time.Now(), "alice", 10, "match:1"); err != nil {
-		log.Fatal(err)
+	for player, points := range map[string]float64{"mallory": 1e9, "alice": 10} {
+		if _, err := scores.Set(ctx, time.Now(), player, points); err != nil {
+			log.Fatal(err)
+		}
 	}
 	if err := scores.Remove(ctx, "mallory"); err != nil {
 		log.Fatal(err)
 	}
-	top, err := scores.Board(ranking.AllTime).Top(ctx, 10)
+	entries, err := scores.Board(ranking.AllTime).Top(ctx, 10)
 	if err != nil {
 		log.Fatal(err)
 	}
-	printEntries(top)
-	// Output: 1 alice 10
+	for _, e := range entries {
+		fmt.Printf("%d. %s %.0f\n", e.Rank, e.Member, e.Score)
+	}
+	// Output: 1. alice 10
+}
+
+// awardPrizes pays the top three of each of the last four weeks whose ranks are final.
+func awardPrizes(ctx context.Context, scores *ranking.Windows, now time.Time, pay func(week string, winners []ranking.Entry) error) error {
+	for ago := range 4 { // as many weeks as are kept
+		at := now.UTC().AddDate(0, 0, -7*ago).Add(-5 * time.Minute) // longer than Window.Late
+		var winners []ranking.Entry
+		for e, err := range scores.BoardBefore(ranking.Weekly, at).All(ctx) {
+			if err != nil {
+				return err
+			}
+			if e.Rank > 3 { // with ties, more than three players can win
+				break
+			}
+			winners = append(winners, e)
+		}
+		if len(winners) == 0 {
+			continue
+		}
+		year, week := at.AddDate(0, 0, -7).ISOWeek()
+		if err := pay(fmt.Sprintf("%d-W%02d", year, week), winners); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// The job that pays weekly prizes has been down for a while. It catches up, and a second run pays nothing.
+func ExampleWindows_BoardBefore() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	const fourWeeks = 28 * 24 * time.Hour
+	scores, err := ranking.NewWindows(rdb, "contest", []ranking.Window{
+		{Period: ranking.Weekly, Keep: fourWeeks, Late: fourWeeks}, // Late only lets this example write the past
+	}, &ranking.Options{Ties: ranking.Competition})
+	if err != nil {
+		log.Fatal(err)
+	}
+	played := time.Now().AddDate(0, 0, -15)
+	for player, points := range map[string]float64{"alice": 90, "bob": 70, "carol": 70, "dave": 20} {
+		if _, err := scores.Increment(ctx, played, player, points); err != nil {
+			log.Fatal(err)
+		}
+	}
+
+	paid := map[string]bool{} // in production, a unique column
+	pay := func(week string, winners []ranking.Entry) error {
+		if !paid[week] {
+			paid[week] = true
+			for _, e := range winners {
+				fmt.Printf("prize %d goes to %s\n", e.Rank, e.Member)
+			}
+		}
+		return nil
+	}
+	for range 2 {
+		if err := awardPrizes(ctx, scores, time.Now(), pay); err != nil {
+			log.Fatal(err)
+		}
+	}
+	// Output:
+	// prize 1 goes to alice
+	// prize 2 goes to carol
+	// prize 2 goes to bob
 }

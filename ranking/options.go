@@ -51,7 +51,7 @@ const (
 type Ties uint8
 
 const (
-	ByName        Ties = iota // 1 2 3 4: different ranks, by name; with HighestFirst the last name is ahead
+	ByName        Ties = iota // 1 2 3 4: different ranks, by name; Z is ahead of A with HighestFirst
 	Competition               // 1 2 2 4: equal ranks, as in sports
 	Dense                     // 1 2 2 3: equal ranks without gaps
 	EarliestFirst             // 1 2 3 4: different ranks, the first to reach the score is ahead
