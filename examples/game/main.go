@@ -99,7 +99,8 @@ func (g game) showNeighbors(ctx context.Context, player string) error {
 	return err
 }
 
-// awardPrizes runs once a week, some minutes after the week has ended.
+// awardPrizes announces the winners of the last week that has ended. A job that pays them must also catch
+// up after downtime and record each week as paid, as the one in docs/leaderboards.md does.
 func (g game) awardPrizes(ctx context.Context, now time.Time) error {
 	for e, err := range g.scores.BoardBefore(ranking.Weekly, now).All(ctx) {
 		if err != nil {

@@ -3,20 +3,20 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync"
+	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
-	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/memredis"
+	"github.com/redispatterns/redispatterns/ranking"
 )
 
 func Example() {
-	server := miniredis.NewMiniRedis()
-	if err := server.Start(); err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer server.Close()
-	rdb := redis.NewClient(&redis.Options{Addr: server.Addr()})
+	rdb := memredis.New()
 	defer rdb.Close()
 	ctx := context.Background()
 	g, err := newGame(rdb)
@@ -42,4 +42,28 @@ func Example() {
 	// today's number 2: player:2
 	// prize 1 for player:1
 	// prize 2 for player:2
+}
+
+// A match counts once in each window, however often and whenever it is reported within a day.
+func TestFinishCountsOnce(t *testing.T) {
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		g, err := newGame(s.Client(t))
+		require.NoError(t, err)
+		gone, hangUp := context.WithCancel(t.Context())
+		hangUp()
+		require.Error(t, finish(gone, g.scores, "player:1", 120, "match:1"))
+		var reports sync.WaitGroup
+		for range 3 {
+			reports.Go(func() { assert.NoError(t, finish(t.Context(), g.scores, "player:1", 120, "match:1")) })
+		}
+		reports.Wait()
+		time.Sleep(23 * time.Hour) // into the next day in Tokyo
+		require.NoError(t, finish(t.Context(), g.scores, "player:1", 120, "match:1"))
+
+		standings, err := g.scores.Get(t.Context(), "player:1")
+		require.NoError(t, err)
+		require.NotContains(t, standings, ranking.Daily)
+		require.EqualValues(t, 120, standings[ranking.Weekly].Score)
+		require.EqualValues(t, 120, standings[ranking.AllTime].Score)
+	})
 }

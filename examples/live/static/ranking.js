@@ -1,14 +1,21 @@
 import { $, connect, el, listen, next, post, report, still } from "./page.js";
 
 const input = $("player"), arrive = $("arrive"), ties = $("ties");
-let me = "", last = null, bounds = [0, 1];
+let me = "", leader = "", last = null, bounds = [0, 1];
 
 function choose(name) {
   name = name.trim();
   if (!name || name === me || !/^[\p{L}\p{N}]{1,16}$/u.test(name)) return;
   me = name;
-  next("ranking", `Give ${me} 100 points.`, $("scoring").querySelector("[value='100']"));
+  suggest();
   connect(me);
+}
+
+// suggest names a step that changes the ranks. More points for the leader would not.
+function suggest() {
+  if (!me) return;
+  if (me === leader) next("ranking", `${me} is first. Choose another player to overtake ${me}.`);
+  else next("ranking", `Give ${me} 100 points.`, $("scoring").querySelector("[value='100']"));
 }
 input.addEventListener("change", () => choose(input.value));
 choose(input.value);
@@ -25,6 +32,8 @@ ties.addEventListener("change", () => post("ranking/ties", { ties: ties.value })
 
 listen("ranking", r => {
   last = r.last;
+  leader = r.top[0]?.player;
+  suggest();
   const scores = r.top.map(row => row.score);
   bounds = [Math.min(...scores) * .9, Math.max(...scores)];
   rows($("top"), r.top);
