@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -117,6 +118,12 @@ func TestMigratingSlot(t *testing.T) {
 	plain := newBoardNamed(t, c, "{a}plain", nil)
 	require.NoError(t, failure(plain.IncrementOnce(background, "alice", 1, "op")))
 	fill(t, newBoardNamed(t, c, "{a}race", &ranking.Options{Ties: ranking.EarliestFirst}), scored{"ann", 5}, scored{"bob", 5})
+	// One board has a draft of its Dense companion, and another has a companion that missed a write.
+	drafted, stale := newBoardNamed(t, c, "{a}drafted", nil), newBoardNamed(t, c, "{a}stale", &ranking.Options{Ties: ranking.Dense})
+	fill(t, drafted, scored{"ann", 1}, scored{"bob", 2}, scored{"cy", 3})
+	require.NoError(t, c.ZAdd(background, "ranking:~draft:ranking:{a}drafted", redis.Z{Member: "1", Score: 1}).Err())
+	fill(t, stale, scored{"ann", 1})
+	require.NoError(t, c.ZAdd(background, "ranking:{a}stale", redis.Z{Member: "bob", Score: 2}).Err())
 
 	// The move begins between two chunks of a Replace, which fails and deletes what it has staged.
 	var move *redistest.Migration
@@ -137,6 +144,13 @@ func TestMigratingSlot(t *testing.T) {
 	}
 	require.ErrorIs(t, failure(newBoardNamed(t, c, "{a}race", nil).Increment(background, "bob", 1)), ranking.ErrMismatch)
 	require.NoError(t, plain.Clear(background))
+	require.NoError(t, drafted.Remove(background, "ann", "bob"))
+	require.Zero(t, c.Exists(background, "ranking:~draft:ranking:{a}drafted").Val())
+	impatient, cancel := context.WithTimeout(background, 200*time.Millisecond)
+	defer cancel()
+	err := failure(stale.Increment(impatient, "bob", 1))
+	require.Error(t, err, "the companion has to be created again")
+	require.NotContains(t, err.Error(), "non local key")
 	for _, call := range stages[0] {
 		call()
 	}
@@ -145,6 +159,7 @@ func TestMigratingSlot(t *testing.T) {
 		call()
 	}
 	require.NoError(t, move.Finish(background))
+	require.Equal(t, entry(1, "bob", 3), must(stale.Increment(background, "bob", 1)).Entry)
 	require.NoError(t, failure(plain.IncrementOnce(background, "alice", 7, "op")))
 	require.Equal(t, []ranking.Entry{entry(1, "alice", 7)}, collect(t, plain), "Clear has voided the operation")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -44,4 +45,35 @@ func TestIncrementOnce(t *testing.T) {
 	require.NoError(t, b.Clear(background))
 	must(b.IncrementOnce(background, "player:alice", 5, "match"))
 	require.Equal(t, []ranking.Entry{{Rank: 1, Member: "player:alice", Score: 5}}, must(collect(b)))
+}
+
+// The slots of a shard and of the marker migrate. Only IncrementOnce has to wait for that, because it needs a
+// new key beside the shard.
+func TestMigratingSlots(t *testing.T) {
+	redistest.Slow(t)
+	t.Parallel()
+	cluster := redistest.OwnCluster(t, 3, time.Minute)
+	c := cluster.Client(t)
+	for _, keys := range redistest.Placements {
+		b := must(New(c, string(keys), 2, &Options{TTL: time.Hour}))
+		must(b.Set(background, "alice", 1))
+		finishShard, finishMarker := cluster.HoldMigration(t, b.shardOf("alice").key, keys), cluster.HoldMigration(t, b.marker, keys)
+
+		must(b.SetBest(background, "alice", 2))
+		must(b.Increment(background, "alice", 1))
+		require.NoError(t, b.SetMany(background, map[string]float64{"bob": 2, "carol": 1}))
+		want := []ranking.Entry{{Rank: 1, Member: "alice", Score: 3}, {Rank: 2, Member: "bob", Score: 2}, {Rank: 3, Member: "carol", Score: 1}}
+		require.Equal(t, want, must(b.Top(background, 10)))
+		require.Equal(t, want, must(collect(b)))
+		require.Equal(t, want, must(b.GetMany(background, "carol", "bob", "alice")))
+		require.Equal(t, want[0], must(b.Get(background, "alice")).Entry)
+		require.NoError(t, b.Remove(background, "alice", "bob", "carol", "nobody"))
+		require.Zero(t, must(b.Count(background)))
+		require.NoError(t, b.Clear(background))
+		must(b.Set(background, "alice", 1))
+
+		finishShard()
+		finishMarker()
+		require.EqualValues(t, 2, must(b.IncrementOnce(background, "alice", 1, "op")).Score)
+	}
 }
