@@ -36,7 +36,7 @@ func (e example) String() string { return e.folder + ".Example" + e.Name }
 func (e example) runs() bool { return e.Output != "" || e.EmptyOutput }
 
 // notConverted lists the packages whose examples are not whole programs yet.
-var notConverted = []string{"ranking"}
+var notConverted = []string{}
 
 func readExamples(t *testing.T) (examples []example) {
 	t.Helper()
