@@ -1,8 +1,7 @@
 -- anchoredwindow.lua counts n events in a window that begins with the first event of a key, unless that
 -- would exceed the limit. It takes no reservations. anchoredwindow.go shows the state.
 --
--- KEYS[1]  the window
--- KEYS[2]  its sibling, as in locate.lua
+-- KEYS[1]  the window; locate.lua may choose its sibling instead
 -- ARGV[1]  the tag of the limit
 -- ARGV[2]  the limit
 -- ARGV[3]  the length of a window
@@ -12,28 +11,41 @@
 -- Returns the events in the window, how long it still lasts, and its start if n events were counted.
 
 --#include include/now.lua
+
+-- Conversions cost Redis more here than commands do. So "+ 0" replaces tonumber, which parses twice, and
+-- the start is kept as text.
+local key, tag, length, n, mode = KEYS[1], ARGV[1], ARGV[3] + 0, ARGV[4] + 0, ARGV[5]
+local began, used
+
+local function read(from)
+  local value = redis.pcall('GET', from)
+  if type(value) ~= 'string' then return value or 'nobody' end
+  local owner
+  began, used, owner = string.match(value, '^(%d+) (%d+) 0 00(%d+)$')
+  if owner == tag then return 'self' end
+  began, used = nil, nil
+  return 'other'
+end
+
+local mainOwner = read(key)
+if mainOwner ~= 'self' then
 --#include include/locate.lua
+  local refusal
+  key, refusal = locate(function(from) return from == KEYS[1] and mainOwner or read(from) end)
+  if not key then return refusal end
+end
 
-local tag, length, n, mode = ARGV[1], tonumber(ARGV[3]), tonumber(ARGV[4]), ARGV[5]
-
-local start, used
-local key, refusal = locate(function(key)
-  local state = redis.pcall('GET', key)
-  if not state then return 'nobody' end
-  if failed(state) then return state end
-  start, used = string.match(state, '^(%d+) (%d+) 0 00' .. tag .. '$')
-  return start and 'self' or 'other'
-end)
-if not key then return refusal end
-start, used = tonumber(start or 0), math.min(tonumber(used or 0), 2 ^ 53 - 1)
-
-local STATE = '%.0f %.0f 0 00%s'
+local MOST = 2 ^ 53 - 1
+local start = began and began + 0 or 0
 local left = start + length - now
+used = used and used + 0 or 0
+if used > MOST then used = MOST end
+
+-- %d is much faster than %.0f, but may have only 32 bits.
+local function state(events) return string.format(events < 2 ^ 31 and '%s %d 0 00%s' or '%s %.0f 0 00%s', began, events, tag) end
 
 if mode and mode ~= 'peek' then
-  if left > 0 and start == tonumber(mode) then
-    redis.call('SET', key, string.format(STATE, start, math.max(math.min(used + n, 2 ^ 53 - 1), 0), tag), 'KEEPTTL')
-  end
+  if left > 0 and start == mode + 0 then redis.call('SET', key, state(math.max(math.min(used + n, MOST), 0)), 'KEEPTTL') end
   return {0, 0}
 end
 
@@ -41,23 +53,24 @@ end
 -- was set back, keeps its events and begins now.
 if left <= 0 then used = 0 end
 local begins = used == 0 or left > length
-if begins then start, left = now, length end
+if begins then start, began, left = now, string.format('%.0f', now), length end
 if mode then return {used, left} end
 
-local fits = used + n <= tonumber(ARGV[2])
+local fits = used + n <= ARGV[2] + 0
 if fits and not begins then
-  redis.call('SET', key, string.format(STATE, start, used + n, tag), 'KEEPTTL')
+  redis.call('SET', key, state(used + n), 'KEEPTTL')
   return {used + n, left, start}
 end
-local ttl = string.format('%.0f', math.ceil(left / 1000))
+local ttl = math.ceil(left / 1000)
+ttl = string.format(ttl < 2 ^ 31 and '%d' or '%.0f', ttl)
 if fits then
-  redis.call('SET', key, string.format(STATE, start, used + n, tag), 'PX', ttl)
+  redis.call('SET', key, state(used + n), 'PX', ttl)
   return {used + n, left, start}
 end
 
 -- A denial stands even if Redis cannot write these repairs.
 if begins then
-  redis.pcall('SET', key, string.format(STATE, start, used, tag), 'PX', ttl)
+  redis.pcall('SET', key, state(used), 'PX', ttl)
 else
   redis.pcall('PEXPIRE', key, ttl, 'NX')
 end
