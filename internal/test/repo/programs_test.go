@@ -35,17 +35,12 @@ func (e example) String() string { return e.folder + ".Example" + e.Name }
 // runs reports whether go test runs the example. Without an output comment, it is only compiled.
 func (e example) runs() bool { return e.Output != "" || e.EmptyOutput }
 
-// notConverted lists the packages whose examples are not whole programs yet.
-var notConverted = []string{}
-
 func readExamples(t *testing.T) (examples []example) {
 	t.Helper()
 	require.NoError(t, filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && within(path, notConverted...):
-			return filepath.SkipDir
 		case d.IsDir() && (d.Name() == "internal" || within(path, "examples", "cmd", ".git")):
 			return filepath.SkipDir
 		case !strings.HasSuffix(path, "_test.go"):
@@ -100,9 +95,7 @@ func TestExamplesArePrograms(t *testing.T) {
 			t.Errorf("%v must begin with: rdb := memredis.New() // in production: redispatterns.Connect", e)
 		}
 	}
-	if len(notConverted) == 0 {
-		assert.GreaterOrEqual(t, running, 60, "examples that run")
-	}
+	assert.GreaterOrEqual(t, running, 60, "examples that run")
 	assert.LessOrEqual(t, len(compileOnly), 8, "examples without output: %v", compileOnly)
 }
 
