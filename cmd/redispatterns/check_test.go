@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -47,4 +48,18 @@ func TestCheckAndDispatch(t *testing.T) {
 		require.Contains(t, stderr.String(), tt.stderr)
 		require.NotContains(t, stdout.String()+stderr.String(), "hunter2")
 	}
+}
+
+func TestCheckEscapesReplies(t *testing.T) {
+	t.Parallel()
+	s := redistest.Mini(t)
+	s.Mini.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
+		if command == "EVAL" {
+			peer.WriteError("ERR \x1b[2Jforged")
+		}
+		return command == "EVAL"
+	})
+	got := call(t.Context(), "check", "-url", s.Mini.Addr())
+	require.Contains(t, got.stdout, `ERR \x1b[2Jforged`)
+	requireHarmless(t, got.stdout+got.stderr)
 }

@@ -1,5 +1,8 @@
-// Redispatterns is the operator's tool for a Redis that the packages of this module use. Run it
+// Redispatterns is the operator's tool for a Redis that the packages of this module use. It shows and
+// corrects sessions, rate limits, locks and leaderboards, and checks the server's settings. Run it
 // without arguments for a list of its commands.
+//
+// This package only parses flags and prints. The work is in internal/inspect, check and upgrade.
 package main
 
 import (
@@ -8,20 +11,26 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/redis/go-redis/v9/logging"
 )
 
-// A subcommand returns the exit code of the process. Its context ends on SIGINT or SIGTERM.
-type subcommand struct {
-	name, summary string
-	run           func(ctx context.Context, args []string, stdout, stderr io.Writer) int
-}
+// These are the exit codes of a command.
+const (
+	exitDone     = 0 // Without -apply it means that the change could be made.
+	exitNotFound = 1
+	exitFailure  = 2 // Wrong usage is a failure too.
+)
 
-var subcommands = []subcommand{
-	{"check", "report settings of Redis that endanger sessions, limits, boards or locks", runCheck},
-	{"upgrade", "convert the data of release 0.1", runUpgrade},
+var commands = []command{
+	usageCommand,
+	sessionsList, sessionsEnd,
+	limitsShow, limitsReset,
+	locksList, locksShow, locksRelease,
+	boardsList, boardsTop, boardsRemove,
 }
 
 func main() {
@@ -31,31 +40,58 @@ func main() {
 	os.Exit(dispatch(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
+// dispatch runs the command that args name, and returns the exit code. The context ends on SIGINT or SIGTERM.
 func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) == 0 {
-		printCommands(stderr)
-		return 2
+	if len(args) > 0 && args[0] == "help" {
+		args = slices.Concat(args[1:], []string{"-h"})
 	}
-	for _, command := range subcommands {
-		if command.name == args[0] {
-			return command.run(ctx, args[1:], stdout, stderr)
+	name, args := cutWord(args)
+	switch name {
+	case "check":
+		return runCheck(ctx, args, stdout, stderr)
+	case "upgrade":
+		return runUpgrade(ctx, args, stdout, stderr)
+	}
+	verb, afterVerb := cutWord(args)
+	var verbs []string
+	for _, c := range commands {
+		switch group, own, _ := strings.Cut(c.name, " "); {
+		case group != name:
+		case own == "":
+			return c.execute(ctx, args, stdout, stderr)
+		case own == verb:
+			return c.execute(ctx, afterVerb, stdout, stderr)
+		default:
+			verbs = append(verbs, own)
 		}
 	}
-	switch args[0] {
-	case "help", "-h", "-help", "--help":
+	// No wrong argument is quoted, because it may be a misplaced URL with a password.
+	switch {
+	case name != "" && verbs == nil:
+		fmt.Fprintln(stderr, "redispatterns: the first argument is not a command")
+	case verb == "" && slices.ContainsFunc(args, isHelpFlag):
 		printCommands(stdout)
-		return 0
+		return exitDone
+	case name != "":
+		fmt.Fprintf(stderr, "redispatterns: %s must be followed by one of: %s\n", name, strings.Join(verbs, ", "))
 	}
-	// The argument is not quoted, because it may be a misplaced URL with a password.
-	fmt.Fprintln(stderr, "redispatterns: the first argument is not a command")
 	printCommands(stderr)
-	return 2
+	return exitFailure
 }
 
 func printCommands(w io.Writer) {
 	fmt.Fprint(w, "Usage: redispatterns COMMAND [flags]\n\n")
-	for _, command := range subcommands {
-		fmt.Fprintf(w, "  %-8s %s\n", command.name, command.summary)
+	const line = "  %-26s %s\n"
+	for _, c := range commands {
+		fmt.Fprintf(w, line, c.synopsis(), c.summary)
 	}
-	fmt.Fprint(w, "\nRun redispatterns COMMAND -h for the flags of a command.\n")
+	fmt.Fprintf(w, line, "check", "report settings of Redis that endanger sessions, limits, boards or locks")
+	fmt.Fprintf(w, line, "upgrade", "convert the data of release 0.1")
+	fmt.Fprint(w, `
+Name the server by -url or REDIS_URL. No command changes anything without -apply.
+Run redispatterns COMMAND -h for the flags of a command.
+
+Example:
+  redispatterns limits show api user42 -url redis://localhost:6379
+`)
 }

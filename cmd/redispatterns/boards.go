@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
+	"github.com/redispatterns/redispatterns/internal/inspect"
+	"github.com/redispatterns/redispatterns/ranking"
+)
+
+var boardsList = command{
+	name:    "boards list",
+	summary: "list the leaderboards with their sizes",
+	details: `Lists the leaderboards with their sizes. A sharded board appears once, with its
+total. A board that has only windows has no members of its own.`,
+	example: "-url redis://localhost:6379",
+	prefix:  optionsPrefix(boardfmt.DefaultPrefix),
+	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		boards, err := in.ListBoards(ctx, r.prefix)
+		return report{map[string]any{"boards": boards}, func(p *page) {
+			rows := [][]string{{"NAME", "MEMBERS", "SHARDS", "WINDOWS", "OPTIONS"}}
+			for _, b := range boards {
+				options := ""
+				if b.NoPrefix {
+					options = "NoPrefix"
+				}
+				rows = append(rows, []string{b.Name, number(b.Members), unlessZero(b.Shards), unlessZero(len(b.Windows)), options})
+			}
+			p.table(rows)
+			if len(boards) == 0 {
+				p.say("No board has the prefix %q.", r.prefix)
+			}
+		}}, err
+	},
+}
+
+var boardsTop = command{
+	name: "boards top", args: []string{"NAME"},
+	summary: "show the best members of a board or a window",
+	details: `Shows the best members of a board, and names its windows. It recognizes Dense and
+EarliestFirst. Other boards rank as ByName, and shards as package sharded does.`,
+	example: "game -n 3 -window 2026-08-09",
+	flags:   []string{"n", "lowest-first", "window"},
+	prefix:  optionsPrefix(boardfmt.DefaultPrefix).orNoPrefix(),
+	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		top, err := in.TopOfBoard(ctx, r.prefix, r.args[0], inspect.TopQuery{N: r.n, LowestFirst: r.lowestFirst, Window: r.window})
+		return report{topDocument(top), func(p *page) { printTop(p, top) }}, err
+	},
+}
+
+func printTop(p *page, top inspect.BoardTop) {
+	rows := [][]string{{"RANK", "MEMBER", "SCORE"}}
+	for _, e := range top.Entries {
+		rows = append(rows, []string{number(e.Rank), e.Member, score(e.Score)})
+	}
+	p.table(rows)
+	members, order := count(top.Members, "member"), "highest"
+	if top.Shards > 0 {
+		members += " in " + count(top.Shards, "shard")
+	}
+	if top.LowestFirst {
+		order = "lowest"
+	}
+	if top.Members > 0 {
+		p.say("%s, %s first, ranked as %s.", members, order, top.Ties)
+	} else if len(top.Windows) > 0 {
+		p.say("The board has only windows: choose one with -window.")
+	}
+	rows = [][]string{{"WINDOW", "PERIOD", "MEMBERS"}}
+	for _, w := range top.Windows {
+		rows = append(rows, []string{w.Label, w.Period, number(w.Members)})
+	}
+	p.table(rows)
+	for _, b := range top.Namesakes {
+		p.say("Another board of this name has %s in %s.", count(b.Members, "member"), count(b.Shards, "shard"))
+	}
+}
+
+var boardsRemove = command{
+	name: "boards remove", args: []string{"NAME", "MEMBER"},
+	summary: "erase a member from a board and all its windows",
+	details: `Erases a member from a board, its windows, its shards and their companions.`,
+	example: "game player:mallory -apply",
+	flags:   []string{"apply"},
+	prefix:  optionsPrefix(boardfmt.DefaultPrefix).orNoPrefix(),
+	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		removal, err := in.RemoveFromBoard(ctx, r.prefix, r.args[0], r.args[1], r.apply)
+		if err != nil && removal.Applied {
+			err = fmt.Errorf("after removing %s: %w", count(len(removal.Scores), "score"), err)
+		}
+		return report{removalDocument(removal), func(p *page) {
+			rows := [][]string{{"KEY", "SCORE"}}
+			for _, s := range removal.Scores {
+				rows = append(rows, []string{s.Key, score(s.Score)})
+			}
+			p.table(rows)
+			p.outcome(removal.Applied, "Removed", "remove", "%s of %q", count(len(removal.Scores), "score"), removal.Member)
+		}}, err
+	},
+}
+
+func unlessZero(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return number(n)
+}
+
+// score writes all digits of a score, and an exponent only where JSON would.
+func score(f float64) string {
+	if abs := math.Abs(f); abs >= 1e21 || abs != 0 && abs < 1e-6 {
+		return strconv.FormatFloat(f, 'g', -1, 64)
+	}
+	return strconv.FormatFloat(f, 'f', -1, 64)
+}
+
+// A jsonScore is a number, or a string if it is infinite. JSON has no such number, but another program can
+// write one to a board.
+type jsonScore float64
+
+func (s jsonScore) MarshalJSON() ([]byte, error) {
+	if math.IsInf(float64(s), 0) {
+		return strconv.AppendQuote(nil, score(float64(s))), nil
+	}
+	return []byte(score(float64(s))), nil
+}
+
+func topDocument(top inspect.BoardTop) any {
+	type entry struct {
+		ranking.Entry
+		Score jsonScore `json:"score"`
+	}
+	entries := []entry{}
+	for _, e := range top.Entries {
+		entries = append(entries, entry{e, jsonScore(e.Score)})
+	}
+	return struct {
+		inspect.BoardTop
+		Entries []entry `json:"entries"`
+	}{top, entries}
+}
+
+func removalDocument(removal inspect.BoardRemoval) any {
+	type part struct {
+		inspect.BoardScore
+		Score jsonScore `json:"score"`
+	}
+	scores := []part{}
+	for _, s := range removal.Scores {
+		scores = append(scores, part{s, jsonScore(s.Score)})
+	}
+	return struct {
+		inspect.BoardRemoval
+		Scores []part `json:"scores"`
+	}{removal, scores}
+}

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Names, labels and values come from the application's users, and errors from the server. All of them
+// are escaped here, so that none can move the cursor, forge a row or reverse the text.
+
+// A page is the text that a command prints for people.
+type page struct {
+	w       *bufio.Writer
+	started bool
+}
+
+// paragraph separates what follows from what has been printed.
+func (p *page) paragraph() {
+	if p.started {
+		p.w.WriteByte('\n')
+	}
+	p.started = true
+}
+
+// say prints a paragraph of one line.
+func (p *page) say(format string, args ...any) {
+	p.paragraph()
+	fmt.Fprintln(p.w, escape(fmt.Sprintf(format, args...)))
+}
+
+// outcome says what a command has done, or would do with -apply.
+func (p *page) outcome(applied bool, did, would, format string, args ...any) {
+	if what := fmt.Sprintf(format, args...); applied {
+		p.say("%s %s.", did, what)
+	} else {
+		p.say("Would %s %s. Nothing was changed: add -apply.", would, what)
+	}
+}
+
+// table prints aligned rows, of which the first is the header. It prints nothing if that is the only
+// one, and leaves out columns that are empty in all others.
+func (p *page) table(rows [][]string) {
+	if len(rows) < 2 {
+		return
+	}
+	p.paragraph()
+	widths := make([]int, len(rows[0]))
+	for _, row := range rows[1:] {
+		for i, text := range row {
+			if text != "" {
+				widths[i] = max(widths[i], width(rows[0][i]), width(cell(text)))
+			}
+		}
+	}
+	for n, row := range rows {
+		padding := 0
+		for i, text := range row {
+			if widths[i] == 0 {
+				continue
+			}
+			if n > 0 {
+				text = cell(text)
+			}
+			p.w.WriteString(strings.Repeat(" ", padding) + text)
+			padding = widths[i] - width(text) + 2
+		}
+		p.w.WriteByte('\n')
+	}
+}
+
+// cell returns text as it is, or in Go's quotes if it could be misread.
+func cell(text string) string {
+	switch {
+	case text == "":
+		return "-"
+	case text != escape(text), text != strings.TrimSpace(text), text[0] == '"', text == "-":
+		return strconv.QuoteToGraphic(text)
+	}
+	return text
+}
+
+// wide has the main ranges of East Asian characters and emoji, which take two columns of a terminal.
+var wide = &unicode.RangeTable{
+	R16: []unicode.Range16{
+		{Lo: 0x1100, Hi: 0x115f, Stride: 1}, {Lo: 0x2e80, Hi: 0xa4cf, Stride: 1}, {Lo: 0xac00, Hi: 0xd7a3, Stride: 1},
+		{Lo: 0xf900, Hi: 0xfaff, Stride: 1}, {Lo: 0xff01, Hi: 0xff60, Stride: 1},
+	},
+	R32: []unicode.Range32{{Lo: 0x1f300, Hi: 0x1faff, Stride: 1}, {Lo: 0x20000, Hi: 0x3fffd, Stride: 1}},
+}
+
+// width returns how many columns of a terminal text takes.
+func width(text string) (columns int) {
+	for _, r := range text {
+		switch {
+		case unicode.Is(unicode.Mn, r): // It combines with the character before.
+		case unicode.Is(wide, r):
+			columns += 2
+		default:
+			columns++
+		}
+	}
+	return columns
+}
+
+// escape writes control characters and invalid bytes as Go does in a string.
+func escape(text string) string {
+	var b strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		char := text[:size]
+		if !unicode.IsGraphic(r) || r == utf8.RuneError {
+			char = strings.Trim(strconv.Quote(char), `"`)
+		}
+		b.WriteString(char)
+		text = text[size:]
+	}
+	return b.String()
+}
+
+var (
+	quotedText        = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+	urlPassword       = regexp.MustCompile(`(://[^:@/]*:).*@`)
+	parameterPassword = regexp.MustCompile(`([?&]password=).*"`)
+)
+
+// message returns an error as one line for a terminal. Errors quote names, and a name may be a misplaced
+// URL, so it hides the password of a quoted URL. The URLs in Connect's advice are not quoted.
+func message(err error) string {
+	return escape(quotedText.ReplaceAllStringFunc(err.Error(), func(name string) string {
+		return parameterPassword.ReplaceAllString(urlPassword.ReplaceAllString(name, "${1}xxxxx@"), `${1}xxxxx"`)
+	}))
+}
+
+// writeJSON writes one document. It also escapes the control characters that JSON allows.
+func writeJSON(w io.Writer, value any) error {
+	var document strings.Builder
+	encoder := json.NewEncoder(&document)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	if err := encoder.Encode(value); err != nil {
+		return err
+	}
+	out := bufio.NewWriter(w)
+	for _, r := range document.String() {
+		if unicode.IsGraphic(r) || r == '\n' {
+			out.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(out, `\u%04x`, unit)
+		}
+	}
+	return out.Flush()
+}
+
+func number[T int | int64](n T) string { return strconv.FormatInt(int64(n), 10) }
+
+// count returns a number with a noun whose plural ends in s.
+func count[T int | int64](n T, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return number(n) + " " + noun + "s"
+}
+
+// timestamp returns a time in UTC, or "" for the zero time.
+func timestamp(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+// span rounds a duration to what a reader cares about.
+func span(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 2*day:
+		return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
+	case d >= time.Second:
+		return d.Round(time.Second).String()
+	}
+	return max(d, 0).Round(time.Millisecond).String()
+}
