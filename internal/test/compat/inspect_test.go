@@ -1,0 +1,84 @@
+package compat_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/internal/inspect"
+	"github.com/redispatterns/redispatterns/internal/redistest"
+)
+
+// Each release writes, the operator's command reads and corrects its data, and the release sees the effect.
+func TestCommandOnDataOfReleases(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel()
+			old, command := r.buildOld(t), buildPackage(t, root, "./cmd/redispatterns")
+			redistest.Real(t).MidHour(t)
+			d, dir := r.deploy(t, false), t.TempDir()
+			redistest.Must[string](t)(d.run(t.Context(), old, "-dir", dir))
+			run := func(line string, result any) {
+				t.Helper()
+				document := output(t, command, strings.Fields(line+" -json -url "+d.admin.Options().Addr)...)
+				require.NoError(t, json.Unmarshal([]byte(document), result), line)
+			}
+			var ignored any
+
+			var usage inspect.Usage
+			run("usage", &usage)
+			require.Empty(t, usage.WithoutTTL)
+			for _, p := range usage.Packages[:4] {
+				require.Positive(t, p.Keys, p.Package)
+			}
+
+			var sessions inspect.UserSessions
+			run("sessions list displaced -data", &sessions)
+			require.Len(t, sessions.Sessions, 2)
+			require.Equal(t, "田中 {x}", sessions.Sessions[0].Data["note"])
+			run("sessions end displaced -apply", &ignored)
+
+			for limiter, states := range map[string]int{"fixed": 1, "month": 1, "window": 1, "counter": 1, "even": 1, "rules": 4} {
+				var limit inspect.Limit
+				run("limits reset -apply "+limiter+" user", &limit)
+				require.Len(t, limit.States, states, limiter)
+				for _, s := range limit.States {
+					if s.Algorithm != "token bucket" { // A bucket need not record its limit.
+						require.EqualValues(t, 6, *s.Used, "%s: %+v", limiter, s)
+					}
+				}
+			}
+
+			var held inspect.Lock
+			run("locks release readers -apply", &held)
+			require.Equal(t, inspect.LockReaders, held.Kind)
+			run("locks show mutex", &held)
+			require.Equal(t, inspect.LockMutex, held.Kind)
+
+			for name, ties := range map[string]string{
+				"board-0-0": "ByName", "board-0-2": "Dense", "board-0-3": "EarliestFirst", "board-0-3-windows": "EarliestFirst", "sharded-0-5": "Competition",
+			} {
+				var top inspect.BoardTop
+				run("boards top "+name, &top)
+				require.Equal(t, ties, top.Ties, name)
+				run("boards remove -apply "+name+" a0", &ignored)
+			}
+
+			seen := redistest.Must[string](t)(d.run(t.Context(), old, "-dir", dir, "-step=1"))
+			require.Contains(t, seen, "step 1 displaced 0 false false\n")
+			require.Contains(t, seen, "step 1 readers true false 1\n")
+			for _, limiter := range []int{0, 4, 5, 7, 8} {
+				require.Contains(t, seen, fmt.Sprintf("step 1 limiter %d peek true 100 100\nstep 1 limiter %[1]d wait true 100 94\n", limiter))
+			}
+			for line := range strings.Lines(seen) {
+				if strings.HasPrefix(line, "step 1 board-0-3") || strings.HasPrefix(line, "step 1 sharded-0-5 ") {
+					require.NotContains(t, line, "a0")
+				}
+			}
+		})
+	}
+}
