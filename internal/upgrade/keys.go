@@ -5,23 +5,24 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redispatterns/redispatterns/internal/keyscan"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
-	"github.com/redispatterns/redispatterns/internal/topology"
 )
+
+// pageTimeout limits one SCAN. A migration would rather wait than fail.
+const pageTimeout = time.Minute
 
 // scan returns the keys of all masters that have one of the prefixes, sorted, and the prefixes that
 // no key has. It filters here instead of with MATCH, which would take two passes per prefix.
 func (u *upgrader) scan(ctx context.Context) (keys, unused []string, err error) {
 	prefixes := slices.Concat(u.Boards, u.Limits, u.Locks, u.PersistentSessions)
-	var mu sync.Mutex
 	used, scanned := map[string]bool{}, 0
-	collect := func(page []string) {
-		mu.Lock()
-		defer mu.Unlock()
+	for page, err := range keyscan.Pages(ctx, u.client, pageTimeout, "*") {
+		if err != nil {
+			return nil, nil, err
+		}
 		for _, key := range page {
 			for _, prefix := range prefixes {
 				if strings.HasPrefix(key, prefix) || strings.HasPrefix(strings.TrimPrefix(key, "{"), prefix) {
@@ -32,22 +33,8 @@ func (u *upgrader) scan(ctx context.Context) (keys, unused []string, err error) 
 		scanned += len(page)
 		u.progress("scanned %d keys", scanned)
 	}
-	err = topology.ForEachMaster(ctx, u.client, func(ctx context.Context, master topology.Client) error {
-		for cursor := uint64(0); ; {
-			cmd := redis.NewScanCmd(ctx, nil, "scan", cursor, "count", u.chunk)
-			if err := master.Process(ctx, cmd); err != nil {
-				return err
-			}
-			var page []string
-			page, cursor = cmd.Val()
-			collect(page)
-			if cursor == 0 {
-				return nil
-			}
-		}
-	})
 	slices.Sort(keys)
-	return slices.Compact(keys), slices.DeleteFunc(prefixes, func(prefix string) bool { return used[prefix] }), err
+	return slices.Compact(keys), slices.DeleteFunc(prefixes, func(prefix string) bool { return used[prefix] }), nil
 }
 
 // An owner is the board or lock that a key belongs to.
