@@ -5,20 +5,19 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
-	"github.com/redispatterns/redispatterns/ratelimit"
 	"github.com/redispatterns/redispatterns/session"
 )
 
-func withChi(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.Handler {
+func withChi(sessions *session.Manager[User], perIP, perUser middleware) http.Handler {
 	r := chi.NewRouter()
-	r.Use(sessions.Middleware)
-	r.Use(limiter.Middleware(ratelimit.ClientIP(), nil))
+	r.Use(perIP, sessions.Middleware)
+	api := r.With(sessions.RequireUser, perUser)
 	r.Post("/login", func(w http.ResponseWriter, r *http.Request) {
 		if _, err := sessions.Start(w, r, User{Name: r.FormValue("name")}); err != nil {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 		}
 	})
-	r.With(sessions.RequireUser).Get("/me", func(w http.ResponseWriter, r *http.Request) {
+	api.Get("/api/me", func(w http.ResponseWriter, r *http.Request) {
 		sess, err := sessions.Get(r.Context())
 		if err != nil {
 			http.Error(w, "try again later", http.StatusServiceUnavailable)

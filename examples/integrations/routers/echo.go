@@ -5,14 +5,13 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"github.com/redispatterns/redispatterns/ratelimit"
 	"github.com/redispatterns/redispatterns/session"
 )
 
-func withEcho(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.Handler {
+func withEcho(sessions *session.Manager[User], perIP, perUser middleware) http.Handler {
 	e := echo.New()
-	e.Use(echo.WrapMiddleware(sessions.Middleware))
-	e.Use(echo.WrapMiddleware(limiter.Middleware(ratelimit.ClientIP(), nil)))
+	e.Use(echo.WrapMiddleware(perIP), echo.WrapMiddleware(sessions.Middleware))
+	api := e.Group("/api", echo.WrapMiddleware(sessions.RequireUser), echo.WrapMiddleware(perUser))
 	e.POST("/login", func(c echo.Context) error {
 		_, err := sessions.Start(c.Response(), c.Request(), User{Name: c.FormValue("name")})
 		if err != nil {
@@ -20,12 +19,12 @@ func withEcho(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.
 		}
 		return c.NoContent(http.StatusOK)
 	})
-	e.GET("/me", func(c echo.Context) error {
+	api.GET("/me", func(c echo.Context) error {
 		sess, err := sessions.Get(c.Request().Context())
 		if err != nil {
 			return echo.NewHTTPError(http.StatusServiceUnavailable, "try again later")
 		}
 		return c.String(http.StatusOK, sess.Data.Name)
-	}, echo.WrapMiddleware(sessions.RequireUser))
+	})
 	return e
 }

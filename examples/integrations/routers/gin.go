@@ -5,7 +5,6 @@ import (
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/redispatterns/redispatterns/ratelimit"
 	"github.com/redispatterns/redispatterns/session"
 )
 
@@ -25,16 +24,16 @@ func wrap(middleware func(http.Handler) http.Handler) gin.HandlerFunc {
 	}
 }
 
-func withGin(limiter *ratelimit.Limiter, sessions *session.Manager[User]) http.Handler {
+func withGin(sessions *session.Manager[User], perIP, perUser middleware) http.Handler {
 	r := gin.New()
-	r.Use(wrap(sessions.Middleware))
-	r.Use(wrap(limiter.Middleware(ratelimit.ClientIP(), nil)))
+	r.Use(wrap(perIP), wrap(sessions.Middleware))
+	api := r.Group("/api", wrap(sessions.RequireUser), wrap(perUser))
 	r.POST("/login", func(c *gin.Context) {
 		if _, err := sessions.Start(c.Writer, c.Request, User{Name: c.PostForm("name")}); err != nil {
 			c.String(http.StatusServiceUnavailable, "try again later")
 		}
 	})
-	r.GET("/me", wrap(sessions.RequireUser), func(c *gin.Context) {
+	api.GET("/me", func(c *gin.Context) {
 		sess, err := sessions.Get(c.Request.Context())
 		if err != nil {
 			c.String(http.StatusServiceUnavailable, "try again later")
