@@ -20,6 +20,7 @@ import (
 
 type server struct {
 	perAddress, perAccount *ratelimit.Limiter
+	checkPassword          func(name, password string) bool
 }
 
 func main() {
@@ -27,14 +28,14 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	handler, err := newServer(rdb)
+	handler, err := newServer(rdb, checkPassword)
 	if err != nil {
 		log.Fatal(err)
 	}
 	log.Fatal(http.ListenAndServe("localhost:8080", handler))
 }
 
-func newServer(rdb redis.UniversalClient) (http.Handler, error) {
+func newServer(rdb redis.UniversalClient, checkPassword func(name, password string) bool) (http.Handler, error) {
 	perAddress, err := ratelimit.NewSlidingWindow(rdb, "login-address", ratelimit.PerMinute(10), nil)
 	if err != nil {
 		return nil, err
@@ -43,7 +44,8 @@ func newServer(rdb redis.UniversalClient) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := server{perAddress, perAccount}
+	s := server{perAddress, perAccount, checkPassword}
+	// The address is limited first, so a denied one cannot use up the attempts of an account.
 	// Behind a proxy: ClientIP(netip.MustParsePrefix("10.0.0.0/16"))
 	limited := perAddress.Middleware(ratelimit.ClientIP(), nil)
 	mux := http.NewServeMux()
@@ -69,11 +71,12 @@ func (s server) login(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "too many attempts", http.StatusTooManyRequests)
 		return
 	}
-	if !checkPassword(name, r.FormValue("password")) {
+	if !s.checkPassword(name, r.FormValue("password")) {
 		http.Error(w, "wrong name or password", http.StatusUnauthorized)
 		return
 	}
-	// Only failures count, so take this attempt back.
+	// Only failures count, so take this attempt back. That is enough because no limiter has
+	// BlockFor. A Reset would also forget the guesses of others.
 	address, _ := s.perAddress.ResultFrom(ctx)
 	if err := errors.Join(address.Refund(ctx), account.Refund(ctx)); err != nil {
 		slog.WarnContext(ctx, "refund", "err", err)

@@ -1,12 +1,11 @@
-// Publicapi stays limited while Redis is unavailable: each server then counts by itself. It needs a
-// Redis on localhost.
+// Publicapi stays limited while Redis is unavailable: each server then counts by itself, and the
+// limiter logs the outage. It needs a Redis on localhost.
 package main
 
 import (
 	"context"
 	"fmt"
 	"log"
-	"log/slog"
 	"net/http"
 	"net/netip"
 
@@ -30,7 +29,6 @@ func newAPI(rdb redispatterns.Client) (http.Handler, error) {
 	limiter, err := ratelimit.NewSlidingCounter(rdb, "api", ratelimit.PerMinute(100), &ratelimit.Options{
 		OnFailure: ratelimit.FailLocal,
 		DenyCache: 10_000,
-		Observe:   warn,
 	})
 	if err != nil {
 		return nil, err
@@ -39,11 +37,4 @@ func newAPI(rdb redispatterns.Client) (http.Handler, error) {
 	limited := limiter.Middleware(ratelimit.ClientIP(loadBalancer), nil)
 	api := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	return limited(api), nil
-}
-
-// warn is called for every decision.
-func warn(ctx context.Context, e ratelimit.Event) {
-	if e.Err != nil {
-		slog.WarnContext(ctx, "no decision from Redis", "limiter", e.Name, "err", e.Err)
-	}
 }
