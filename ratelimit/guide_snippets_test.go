@@ -15,7 +15,7 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-// Go blocks of docs/rate-limits.md that are no godoc examples.
+// The guide*_test.go files test the recipes of docs/rate-limits.md.
 
 func TestSnippetStackedMiddlewareRefunds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -79,8 +79,8 @@ func TestSnippetCORS(t *testing.T) {
 			})
 		}
 
-		limited := limiter.Middleware(ratelimit.ClientIP(), nil)
-		handler := cors(limited(api)) // cors is your CORS middleware, and api your handler
+		perIP := limiter.Middleware(ratelimit.ClientIP(), nil)
+		handler := cors(perIP(api))
 
 		var statuses []int
 		for _, method := range []string{http.MethodOptions, http.MethodGet, http.MethodGet} {
@@ -90,27 +90,5 @@ func TestSnippetCORS(t *testing.T) {
 			statuses = append(statuses, w.Code)
 		}
 		require.Equal(t, []int{http.StatusNoContent, http.StatusOK, http.StatusTooManyRequests}, statuses)
-	})
-}
-
-func TestSnippetEstimatedCost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rdb := memredis.New()
-		defer rdb.Close()
-		ctx := t.Context()
-		callModel := func() int { return 1500 }
-		tokens, err := ratelimit.NewTokenBucket(rdb, "tokens", ratelimit.PerMinute(90_000), nil)
-		if err != nil {
-			log.Fatal(err)
-		}
-		result, err := tokens.AllowN(ctx, "acme", 4000) // an estimate
-		if err == nil && result.Allowed {
-			used := callModel() // your call, which reports its tokens
-			err = result.SetCost(ctx, used)
-		}
-		require.NoError(t, err)
-		result, err = tokens.Peek(ctx, "acme")
-		require.NoError(t, err)
-		require.Equal(t, 88_500, result.Remaining)
 	})
 }
