@@ -318,7 +318,11 @@ func ExampleOptions_blockFor() {
 		if !checkPassword(account, password) { // your own check
 			return errors.New("wrong password")
 		}
-		return logins.Reset(ctx, account) // forgets the attempts, and lifts a block that parallel logins caused
+		// Reset forgets the attempts, and lifts a block that parallel logins caused.
+		if err := logins.Reset(context.WithoutCancel(ctx), account); err != nil {
+			log.Print(err) // the password was right all the same
+		}
+		return nil
 	}
 	for range 5 {
 		_ = login("alice", "guess")

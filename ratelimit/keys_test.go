@@ -185,7 +185,7 @@ func TestDenialRestoresALostTTL(t *testing.T) {
 	})
 }
 
-// These are the commands of docs/operating.md.
+// An operator can do this with redis-cli and docs/keys.md.
 func TestOperatorUnblocksOneRule(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
