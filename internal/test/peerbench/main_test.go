@@ -46,7 +46,7 @@ func TestReport(t *testing.T) {
 		"### lock/uncontended: acquire and release a fresh key, c=1", "### lock/uncontended: acquire and release a fresh key, c=2",
 		"### lock/handoff", "### lock/barging",
 		"### ratelimit/window: allow, 20 keys, c=1", "### ratelimit/bucket: allow, one hot key, c=2",
-		"### ratelimit/window: deny, one hot key over its limit, c=2",
+		"### ratelimit/window: deny, one hot key over its limit, c=2", "### ratelimit/window of a second: allow, one hot key, c=1",
 		"### session/request: load 3 fields, change 1, save, renew TTL, c=1", "### session/read-only request: load 3 fields, c=2",
 		"### ranking/set a score, return rank and total, 100 members, c=1", "### ranking/top 10, 100 members, c=2",
 		"### ratelimit/memory", "### http/saturated",

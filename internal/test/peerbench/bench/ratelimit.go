@@ -15,20 +15,30 @@ var (
 
 type limiters = []Contender[LimiterConfig, Limiter]
 
+// longPeriod is so long that no window ends during a table. A fixed window costs more in its last
+// seconds, which would make a row depend on the time of the run.
+const longPeriod = 365 * 24 * time.Hour
+
 func (r *Run) rateLimit() error {
 	for _, kind := range []struct {
 		title  string
 		family limiters
-	}{{"ratelimit/window", Windows}, {"ratelimit/bucket", Buckets}} {
+		period time.Duration
+	}{{"ratelimit/window", Windows, longPeriod}, {"ratelimit/bucket", Buckets, time.Minute}} {
 		for _, c := range r.Workers {
 			for _, keys := range []int{r.Keys, 1} {
-				if err := r.limiterAllow(kind.title, kind.family, c, keys); err != nil {
+				if err := r.limiterAllow(kind.title, kind.family, c, keys, kind.period); err != nil {
 					return err
 				}
 			}
 			if err := r.limiterDenied(kind.title, kind.family, c); err != nil {
 				return err
 			}
+		}
+	}
+	for _, c := range r.Workers {
+		if err := r.limiterAllow("ratelimit/window of a second", Windows, c, 1, time.Second); err != nil {
+			return err
 		}
 	}
 	return r.limiterMemory()
@@ -42,7 +52,7 @@ func clientKeys(n int) []string {
 	return keys
 }
 
-func (r *Run) limiterAllow(title string, family limiters, workers, nkeys int) error {
+func (r *Run) limiterAllow(title string, family limiters, workers, nkeys int, period time.Duration) error {
 	what := "one hot key"
 	if nkeys > 1 {
 		what = fmt.Sprintf("%d keys", nkeys)
@@ -50,7 +60,7 @@ func (r *Run) limiterAllow(title string, family limiters, workers, nkeys int) er
 	keys := clientKeys(nkeys)
 	return table(r, title+": allow, "+what, workers, family, func(c Contender[LimiterConfig, Limiter]) (work, error) {
 		// The limit is so high that every event is allowed.
-		l, err := c.New(LimiterConfig{Conn: r.conn(workers), Limit: 1_000_000, Period: time.Minute})
+		l, err := c.New(LimiterConfig{Conn: r.conn(workers), Limit: 1_000_000, Period: period})
 		if err != nil {
 			return work{}, err
 		}

@@ -30,6 +30,7 @@ type headline struct {
 var headlines = []headline{
 	{"lock and release", "lock/uncontended", Ours, true},
 	{"fixed window", "ratelimit/window: allow", Ours + " FixedWindow", true},
+	{"fixed window of a second", "ratelimit/window of a second: allow", Ours + " FixedWindow", false},
 	{"anchored window", "ratelimit/window: allow", Ours + " AnchoredWindow", false},
 	{"token bucket", "ratelimit/bucket: allow", Ours + " TokenBucket", true},
 	{"session load", "session/read-only", Ours, true},
