@@ -48,6 +48,7 @@ func TestWithoutApplyNothingChangesAndTextIsEscaped(t *testing.T) {
 	t.Parallel()
 	c, o := restricted(t)
 	calls := storeEverywhere(t, c, "a\x1b[2J\u009b\u202e\r\nforged")
+	require.NoError(t, c.ACLSetUser(t.Context(), "default", "-set").Err()) // Otherwise the Locker would refresh its label.
 	changes := func() string {
 		return c.InfoMap(t.Context(), "persistence").Item("Persistence", "rdb_changes_since_last_save")
 	}

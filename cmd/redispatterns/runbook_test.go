@@ -224,7 +224,9 @@ func addOperator(t *testing.T, admin *redis.Client, users ...string) {
 	require.NoError(t, admin.ACLSetUser(t.Context(), "operator", rules...).Err())
 	t.Cleanup(func() {
 		for _, refusal := range redistest.Must[[]*redis.ACLLogEntry](t)(admin.ACLLog(context.Background(), 100).Result()) {
-			assert.Equal(t, "client|setinfo", refusal.Object, "docs/security.md grants the operator too little")
+			if refusal.Username == "operator" {
+				assert.Equal(t, "client|setinfo", refusal.Object, "docs/security.md grants the operator too little")
+			}
 		}
 	})
 }
