@@ -38,6 +38,11 @@
 // separately and leaves the old count alone. [ParseLimit] and [Spec] read limits from
 // configuration, and [Limit.StartingAt] aligns a quota to a billing date.
 //
+// # Hot keys
+//
+// A Redis Cluster cannot spread one key, such as that of a global limit. [Options.Prefetch] counts
+// its events in batches and allows them from memory, and [Options.DenyCache] answers its denials.
+//
 // # HTTP
 //
 // [Limiter.Middleware] limits incoming requests by [ClientIP], [HeaderIP] or your own key, and
