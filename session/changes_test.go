@@ -146,6 +146,7 @@ func TestValuesThatWouldBeLost(t *testing.T) {
 	c := redistest.Mini(t).Client(t)
 	cycle := &node{}
 	cycle.Next = cycle
+	type hidden struct{ at time.Time }
 	for want, err := range map[string]error{
 		"annotated.Note; give the type its own": refusal(t, c, textField[annotated]{annotated{Note: "confidential"}}),
 		"annotated.private":                     refusal(t, c, textField[*annotated]{&annotated{private: 1}}),
@@ -153,12 +154,14 @@ func TestValuesThatWouldBeLost(t *testing.T) {
 		"or a nil pointer":                      refusal(t, c, textField[*nullAddr]{&nullAddr{}}),
 		"annotated[].Note":                      refusal(t, c, jsonField[[]annotated]{[]annotated{{Note: "confidential"}}}),
 		".n; use exported fields":               refusal(t, c, jsonField[struct{ n int }]{struct{ n int }{1}}),
+		"hidden.at; use exported fields":        refusal(t, c, jsonField[hidden]{hidden{time.Now()}}),
+		"forgetful[]":                           refusal(t, c, jsonField[map[int]forgetful]{map[int]forgetful{1: {"confidential"}}}),
 		"concrete types":                        refusal(t, c, jsonField[map[string]any]{map[string]any{"confidential": 1}}),
 		"valid UTF-8":                           refusal(t, c, jsonField[map[string]int]{map[string]int{"\xff": 0}}),
 		"without cycles":                        refusal(t, c, jsonField[*node]{cycle}),
 		"too large":                             refusal(t, c, jsonField[[]int]{make([]int, 10_000)}),
 	} {
-		require.ErrorContains(t, err, want)
+		require.ErrorContains(t, err, want, want)
 		require.NotContains(t, err.Error(), "confidential")
 	}
 	require.Zero(t, c.DBSize(ctx).Val())
