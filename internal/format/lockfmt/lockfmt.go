@@ -22,7 +22,7 @@
 //
 //	lock:~once:report:2026-08-09                 done
 //	           └name┘ └── ID ──┘
-//	lock:~result:{lock:~once:report:2026-08-09}  see outcome in lock/once.go
+//	lock:~result:{lock:~once:report:2026-08-09}  see outcome in lock/result.go
 package lockfmt
 
 import (
