@@ -3,6 +3,7 @@ package connect
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -57,8 +58,11 @@ func rejected(err error) error {
 }
 
 // mayHideSecret reports whether a part of the URL that errors show looks as if it held a password.
-// No such URL names a server.
+// Such a URL could reach no server, so refusing it costs nothing.
 func mayHideSecret(u *url.URL, query url.Values) bool {
+	if _, err := netip.ParseAddr(u.Hostname()); err != nil && strings.Contains(u.Hostname(), ":") {
+		return true // Without its @, "user:password@host" passes for the host.
+	}
 	isOdd := func(addr string) bool {
 		if _, port, err := net.SplitHostPort(addr); err == nil && port != "" {
 			if _, err := net.LookupPort("tcp", port); err != nil { // as in "redis://user:123456", which lacks its host

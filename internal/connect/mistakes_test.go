@@ -81,10 +81,13 @@ func TestMisplacedPasswordIsNeverShown(t *testing.T) {
 			}
 		}
 	}
-	for _, url := range []string{"redis://app:hunter2", "redis://app:987654", "db:6379:hunter2", "db:6379?addr=db:hunter2", "db?db=hunter2"} {
+	for _, url := range []string{
+		"redis://app:hunter2", "redis://app:987654", "db:6379:hunter2", "db:6379?addr=db:hunter2", "db?db=hunter2",
+		"redis://app:hunter2db:6379", "rediss://:hunter2:db:6380/0", "app:hunter2.db:26379?master_name=m", "db:6379:9876",
+	} {
 		_, err := connect.Address(url)
 		require.Error(t, err, url)
-		require.NotRegexp(t, "hunter|987654", err.Error())
+		require.NotRegexp(t, "hunter|9876", err.Error())
 	}
 }
 

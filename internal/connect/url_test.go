@@ -45,6 +45,8 @@ func TestURLsAsPeopleWriteThem(t *testing.T) {
 	}
 	for url, want := range map[string]string{
 		"[::1]:7000":                     "[::1]:7000",
+		"::1:7000":                       "[::1]:7000",
+		"[fe80::1%25eth0]":               "[fe80::1%eth0]:6379",
 		"unix:///run/redis.sock?db=1":    "/run/redis.sock",
 		"a:1?addr=b:2&addr=c:3":          "a:1, b:2, c:3",
 		"s:26379?master_name=my-master":  `master "my-master" of Sentinel s:26379`,
