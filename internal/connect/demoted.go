@@ -47,6 +47,10 @@ type roleWatch struct {
 	asked atomic.Int32 // in this round
 	found atomic.Bool  // this round has met a replica
 
+	// covered is true once this round has asked as often as the pool has connections. With Batch or a
+	// small pool there are always more calls than that, and each would lock the pool to count them.
+	covered atomic.Bool
+
 	demotions, failures logging.Throttle
 }
 
@@ -82,8 +86,11 @@ func (w *roleWatch) around(ctx context.Context, call func() error) error {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < took+took/2 {
 		return err // The caller has no time for another round trip.
 	}
-	// Without an idle connection, HELLO would open one, which says nothing about the others.
 	pool := w.client.PoolStats()
+	if w.asked.Load() >= int32(pool.TotalConns) {
+		w.covered.Store(true)
+	}
+	// Without an idle connection, HELLO would open one, which says nothing about the others.
 	if pool.IdleConns > 0 && w.takeQuestion(min(calls, int32(pool.TotalConns))) {
 		w.ask(ctx, int(pool.IdleConns), 2*took+roleSlack)
 	}
@@ -96,8 +103,9 @@ func (w *roleWatch) isDue(now time.Duration, calls int32) bool {
 	if last := w.round.Load(); round > last && w.round.CompareAndSwap(last, round) {
 		w.asked.Store(0)
 		w.found.Store(false)
+		w.covered.Store(false)
 	}
-	return round > 0 && w.asked.Load() < w.questions(calls)
+	return round > 0 && (w.found.Load() || !w.covered.Load()) && w.asked.Load() < w.questions(calls)
 }
 
 // questions returns how often this round asks if the given number of connections is in use.
@@ -167,6 +175,6 @@ func (w *roleWatch) report(ctx context.Context, demoted bool, err error) {
 		w.demotions.Log(ctx, slog.LevelWarn, "redispatterns: closed a connection whose server has become a replica", "addr", addr)
 	case err != nil && !errors.Is(err, redis.ErrClosed):
 		w.failures.Log(ctx, slog.LevelWarn, "redispatterns: could not ask whether the server is still the primary",
-			"addr", addr, "error", withoutArguments(err))
+			"addr", addr, "err", withoutArguments(err))
 	}
 }

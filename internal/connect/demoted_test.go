@@ -170,6 +170,37 @@ func TestCallerWithoutTimeToSpareIsNotDelayed(t *testing.T) {
 	})
 }
 
+// As with Batch, there are more calls than connections.
+func TestCallsAfterTheLastQuestionCostNothing(t *testing.T) {
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		address, rdb, ctx := newOneAddress(t, s), watched(t, s, time.Millisecond), t.Context()
+		require.NoError(t, rdb.Ping(ctx).Err())
+		rdb.AddHook(redistest.Around(func(cmds []redis.Cmder, send func() error) error {
+			switch cmds[0].Name() {
+			case "hello":
+				return send()
+			case "time":
+				<-ctx.Done()
+			}
+			return nil
+		}))
+		for range 3 {
+			go rdb.Time(ctx)
+		}
+		ping := redis.NewCmd(ctx, "ping")
+		call := func() error { return rdb.Process(ctx, ping) }
+		redistest.Sleep(time.Second)
+		unwatched := redistest.Allocs(t, call)
+		for round := 1; round <= 2; round++ {
+			time.Sleep(connect.RoleRound)
+			require.NoError(t, call())
+			require.Equal(t, unwatched, redistest.Allocs(t, call))
+			_, questions := address.count()
+			require.Equal(t, round, questions)
+		}
+	})
+}
+
 func TestRoleWatchLogs(t *testing.T) {
 	log := redistest.CaptureLog(t)
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
