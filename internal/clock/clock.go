@@ -129,7 +129,7 @@ func (c *Clock) tryUpdate(ctx context.Context, key string, patience time.Duratio
 		if err == nil || hungUp.Load() || errors.Is(err, redis.ErrClosed) {
 			return
 		}
-		c.failures.Log(request, slog.LevelWarn, "redispatterns: could not read the time of Redis; using the last estimate", "error", err)
+		c.failures.Log(request, slog.LevelWarn, "redispatterns: could not read the time of Redis; using the last estimate", "err", err)
 	}()
 	select {
 	case <-request.Done():

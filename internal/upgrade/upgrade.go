@@ -1,5 +1,5 @@
 // Package upgrade converts the data of release 0.1 (format 1) to the format of later releases
-// (format 2). docs/upgrading.md describes it for operators.
+// (format 2). docs/upgrading-from-0.1.md describes it for operators.
 //
 // Run scans all masters, groups the keys that are named like format 1 into tasks, and runs those. A
 // name alone proves little, because format 2 allows names that format 1 reserved. So each task
