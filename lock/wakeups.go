@@ -27,6 +27,7 @@ func (l *Locker) listen() {
 	}
 	l.run(func() {
 		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.shortID())
+		defer subscription.Close() // closing the client ends the loop, but not go-redis's health check
 		defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
 		for received := range subscription.ChannelWithSubscriptions() { // it reconnects if necessary
 			switch m := received.(type) {

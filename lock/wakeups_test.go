@@ -75,3 +75,31 @@ func TestForceUnlockBeforeTheSubscription(t *testing.T) {
 		require.Less(t, time.Since(began), 100*time.Millisecond)
 	})
 }
+
+// lastSubscription is a client that remembers its latest subscription.
+type lastSubscription struct {
+	redispatterns.Client
+	subscription *redis.PubSub
+}
+
+func (c *lastSubscription) Subscribe(ctx context.Context, channels ...string) *redis.PubSub {
+	c.subscription = c.Client.Subscribe(ctx, channels...)
+	return c.subscription
+}
+
+// An open subscription keeps a goroutine of go-redis for ever, even if its client is closed.
+func TestSubscriptionEndsIfTheClientIsClosedFirst(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		client := s.Client(t)
+		c := &lastSubscription{Client: client}
+		locks := newLocker(t, c, nil)
+		require.NoError(t, mustLock(t, locks.Mutex("x")).Release(ctx))
+		redistest.Sleep(time.Second)
+		require.NoError(t, client.Close())
+		redistest.Sleep(time.Second)
+		require.NoError(t, locks.Close())
+		redistest.Sleep(time.Second)
+		require.ErrorIs(t, c.subscription.Close(), redis.ErrClosed, "it has been closed already")
+	})
+}
