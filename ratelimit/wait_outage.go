@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -55,4 +56,18 @@ func (w *waiter) timeOutInOutage(ctx context.Context) (r Result, decided bool, e
 	}
 	w.limiter.observe(ctx, w.key, time.Now(), r, err)
 	return r, true, err
+}
+
+// withLostReply returns ErrNoReply where err would suggest that nothing was counted, although the reply to
+// an earlier request of the waiter was lost.
+func (w *waiter) withLostReply(err error) error {
+	switch {
+	case w.lost == nil || errors.Is(err, ErrNoReply):
+		return err
+	case errors.Is(err, context.Canceled):
+		return fmt.Errorf("%w: %w", ErrNoReply, context.Canceled)
+	case errors.Is(err, ErrUnavailable):
+		return w.lost
+	}
+	return err
 }

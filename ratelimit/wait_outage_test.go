@@ -125,6 +125,23 @@ func TestWaiterWhoseReplyWasLostSaysSo(t *testing.T) {
 	})
 }
 
+func TestCanceledWaiterWhoseReplyWasLostSaysSo(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		_, network, waits := queued(t, s, algorithms["token bucket"], 30, ratelimit.Options{})
+		network.Begin(redistest.Stall)
+		redistest.Sleep(5 * time.Second)
+		unknown := 0
+		for _, w := range slices.Backward(waits) { // The head goes last, so that nobody else gets a turn.
+			if err := w.cancel(); errors.Is(err, ratelimit.ErrNoReply) {
+				require.ErrorIs(t, err, context.Canceled)
+				unknown++
+			}
+		}
+		require.Equal(t, 1, unknown)
+	})
+}
+
 func TestWaitersCanCancelInAnOutage(t *testing.T) {
 	log := redistest.CaptureLog(t)
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
