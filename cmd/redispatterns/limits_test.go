@@ -18,7 +18,6 @@ func TestLimitsOfEachAlgorithm(t *testing.T) {
 	addOperator(t, c)
 	require.NoError(t, c.ACLSetUser(t.Context(), "operator", "~shop:ratelimit:*", "~mine:*").Err())
 	o.url = operatorLogin + o.url
-	s.MidHour(t)
 	for algorithm, construct := range map[string]func(redispatterns.Client, string, ratelimit.Limit, *ratelimit.Options) (*ratelimit.Limiter, error){
 		"fixed window": ratelimit.NewFixedWindow, "sliding window": ratelimit.NewSlidingWindow, "anchored window": ratelimit.NewAnchoredWindow,
 		"sliding counter": ratelimit.NewSlidingCounter, "token bucket": ratelimit.NewTokenBucket,
@@ -26,6 +25,7 @@ func TestLimitsOfEachAlgorithm(t *testing.T) {
 		for target, opts := range map[string]ratelimit.Options{
 			"api user42": {}, "api user42 -namespace shop:": {Namespace: "shop:"}, "-prefix mine: user42": {Prefix: "mine:"},
 		} {
+			s.MidHour(t) // On a busy machine, all rounds together outlast its margin.
 			opts.Timeout, opts.BlockFor = patient, time.Hour
 			l := redistest.Must[*ratelimit.Limiter](t)(construct(c, "api", ratelimit.PerHour(3), &opts))
 			exhaust(t, l, "user42", 3)
