@@ -1,7 +1,7 @@
 // Package inspect does the work of the operator's command: it explains and corrects what the four
 // packages have stored, without knowing the application's options or structs.
 //
-// There is one file for each package. Its methods return plain structs, whose JSON form is the
+// Each package has its own files. Their methods return plain structs, whose JSON form is the
 // command's output with -json; cmd/redispatterns only parses flags and prints. They keep these rules:
 //
 //   - Reading writes nothing and renews nothing. A method that can change data does so only if its

@@ -3,6 +3,7 @@
 //
 // A scan that ends without an error has yielded every matching key that stayed on its server
 // throughout. Like SCAN itself, it can yield a key twice, and can miss one whose slot moves meanwhile.
+// A Ring leaves out the shards that it considers down, as it does for every command.
 //
 // It may import rediscall and topology.
 package keyscan
