@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -116,4 +117,45 @@ func runPrefetchFaults(t *testing.T, s *redistest.Server, seed uint64) {
 	redistest.Sleep(time.Minute)
 	r := peek(t, must(t)(algorithms[name](client(t, s), "x", limit, nil)), "u")
 	require.LessOrEqual(t, int(allowed.Load()), r.Limit-r.Remaining, name)
+}
+
+// Ten processes get 200 calls a second each, in virtual time. Under the limit they send few commands,
+// and at twice the limit they allow nearly as much as the model of an exact limiter.
+func TestPrefetchSavesCommandsAndLosesLittle(t *testing.T) {
+	t.Parallel()
+	redistest.Slow(t)
+	for name, newModel := range map[string]func() model{
+		"fixed window":    func() model { return &windowModel{counts: map[int64]int{}} },
+		"sliding counter": func() model { return &windowModel{slides: true, counts: map[int64]int{}} },
+		"token bucket":    func() model { return &bucketModel{} },
+	} {
+		offer := func(limit ratelimit.Limit) (commandsPerCall, allowedShare float64) {
+			inFleet(t, algorithms[name], limit, func(t *testing.T, f fleet) {
+				const calls = 5400
+				var processes [10]*ratelimit.Limiter
+				for i := range processes {
+					processes[i] = f.process(ratelimit.Options{DenyCache: 10})
+				}
+				random, exact, commands := rand.New(rand.NewPCG(1, 0)), newModel(), redistest.Count(f.c)
+				var allowed, due float64
+				for range calls {
+					redistest.Sleep(time.Duration(random.ExpFloat64()*500) * time.Microsecond)
+					if now := time.Now().UnixMicro(); exact.fits(now, limit, 1) {
+						exact.add(now, limit, 1)
+						due++
+					}
+					if take(t, processes[random.IntN(len(processes))], "u", 1).Allowed {
+						allowed++
+					}
+				}
+				commandsPerCall, allowedShare = float64(commands.Trips())/calls, allowed/due
+			})
+			return commandsPerCall, allowedShare
+		}
+		commands, _ := offer(ratelimit.PerSecond(4000))
+		_, allowed := offer(ratelimit.PerSecond(1000))
+		t.Logf("%s: %.3f commands per call, %.3f allowed", name, commands, allowed)
+		assert.LessOrEqual(t, commands, 0.15, name)
+		assert.GreaterOrEqual(t, allowed, 0.985, name)
+	}
 }

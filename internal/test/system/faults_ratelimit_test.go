@@ -142,8 +142,15 @@ func (c *check) countedLimits(loses bool) {
 		require.NoError(c, err)
 		counts[name] = n
 	}
+	// With Prefetch, Redis counts more events than were allowed, but never fewer.
+	ahead, err := ratelimit.NewFixedWindow(c.client, "ahead", perDecade(100*wide), &ratelimit.Options{Prefetch: time.Second})
+	require.NoError(c, err)
+	var allowedAhead atomic.Int64
 	c.underLoad(func(int) error {
-		var errs []error
+		errs := []error{decided(ahead.Allow(c, c.id()))}
+		if errs[0] == nil {
+			allowedAhead.Add(1)
+		}
 		for name, n := range counts {
 			err := decided(n.roomy.Allow(c, c.id()))
 			switch {
@@ -166,6 +173,11 @@ func (c *check) countedLimits(loses bool) {
 		}
 		return errors.Join(errs...)
 	}, errDenied)
+	if !loses {
+		r, err := ahead.Peek(c, c.id())
+		require.NoError(c, err)
+		require.GreaterOrEqual(c, int64(r.Limit-r.Remaining), allowedAhead.Load(), "with Prefetch")
+	}
 	for name, n := range counts {
 		r, err := n.roomy.Peek(c, c.id())
 		require.NoError(c, err, name)
