@@ -112,7 +112,11 @@ func TestFastPathsMatchGeneralScripts(t *testing.T) {
 // A script runs on a moving slot if all its keys exist, as those of a shared lock with waiters do. It
 // then fails if it touches a key that it has just deleted.
 func TestHandOverWhileASlotMoves(t *testing.T) {
+	redistest.Slow(t)
 	t.Parallel()
+	if redistest.Race {
+		t.Skip("go-redis races with itself while a cluster changes")
+	}
 	cluster := redistest.OwnCluster(t, 3, time.Minute)
 	c, tag := cluster.Client(t), "{"+redistest.ID()+"}"
 	locks := newLocker(t, c, &lock.Options{TTL: time.Minute})

@@ -130,7 +130,9 @@ func TestOtherErrorsAreNoOutage(t *testing.T) {
 	f.metrics.ObserveLock(t.Context(), lock.Event{Kind: lock.Failed, Err: context.Canceled})
 	f.metrics.ObserveLock(t.Context(), lock.Event{Kind: lock.Failed, Err: lock.ErrClosed})
 
-	noPlan := func(context.Context, string) (ratelimit.Limit, error) { return ratelimit.Limit{}, errors.New("no plan") }
+	noPlan := func(context.Context, string) (ratelimit.Limit, error) {
+		return ratelimit.Limit{}, errors.New("no plan")
+	}
 	_, err := f.limiter(t, "api", ratelimit.Options{LimitFor: noPlan}).Allow(t.Context(), "key")
 	require.Error(t, err)
 

@@ -6,7 +6,11 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -33,9 +37,28 @@ func sessions(c *calls, client redispatterns.Client) {
 		useDeprecatedStore(c, store, o.UserField != "")
 		useManager(c, store, o.UserField != "")
 	}
-	knows[session.Store[data]](c)
+	knows[session.Store[data]](c, "All") // which needs more than the others, and has a test of its own
 	knows[session.Session[data]](c, "Token", "String", "GoString", "LogValue")
 	knows[session.Manager[data]](c, "Middleware", "Handler", "Passive", "Require", "RequireUser", "RequireFunc", "Cookie", "Store")
+}
+
+func TestPermissionsOfStoreAll(t *testing.T) {
+	t.Parallel()
+	s, _ := redistest.Own(t)
+	u := newUser(t, s.Client(t), append(granted(t)["sessions"], "+scan", "+info"))
+	client := s.Client(t, func(o *redis.Options) { o.Username, o.Password = u.name, u.name })
+	store, err := session.New[data](client, &session.Options{UserField: "user_id", Timeout: patient})
+	require.NoError(t, err)
+	started, err := store.Start(t.Context(), data{User: "alice"})
+	require.NoError(t, err)
+
+	var found []string
+	for sess, err := range store.All(t.Context()) {
+		require.NoError(t, err)
+		found = append(found, sess.ID)
+	}
+	require.Equal(t, []string{started.ID}, found)
+	require.Empty(t, u.refused())
 }
 
 func useStore(c *calls, store, plain *session.Store[data], indexed bool) {
@@ -57,6 +80,8 @@ func useStore(c *calls, store, plain *session.Store[data], indexed bool) {
 	sess, err = store.Load(c.ctx, sess.Token())
 	c.did("Store.Load", err)
 	c.did("Session.Update", sess.Update(c.ctx, func(d *data) error { d.User += "2"; return nil }))
+	_, err = store.Remember(c.ctx, data{User: redistest.ID()}, time.Hour)
+	c.did("Store.Remember", err)
 	_, err = store.Peek(c.ctx, sess.Token())
 	c.did("Store.Peek", err)
 	c.did("Session.Reload", sess.Reload(c.ctx))
