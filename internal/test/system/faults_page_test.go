@@ -104,7 +104,8 @@ failures.
 - **A failure is an error of its own.** It is never reported as 'ErrNotFound' or 'ErrNotAcquired'.
   'RequireUser' and 'Middleware' respond with 503, not with 401 or 429.
 - **An unknown outcome has a name.** After 'ErrNoReply', Redis applied the change once or not at
-  all. A timeout reported by a proxy counts as such.
+  all. A timeout reported by a proxy counts as such. A queued 'Wait' asks again after a lost reply, so
+  it can count its events more than once.
 - **Rate limits have a failure policy.** 'Options.OnFailure' returns an error (the default), allows
   the event ('FailOpen'), denies it ('FailClosed') or counts it in memory ('FailLocal'). With
   'FailLocal', n processes allow about n times the limit.
