@@ -26,7 +26,7 @@ func TestExpiryIsExactInVirtualTime(t *testing.T) {
 			require.Equal(t, ttl, rdb.PTTL(ctx, "k").Val())
 			time.Sleep(ttl - 1)
 			require.Equal(t, "v", rdb.Get(ctx, "k").Val())
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			require.ErrorIs(t, rdb.Get(ctx, "k").Err(), redis.Nil)
 			require.WithinDuration(t, time.Now(), rdb.Time(ctx).Val(), time.Microsecond)
 		}

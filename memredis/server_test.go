@@ -56,7 +56,7 @@ func TestOtherDatabasesAndHashFieldsExpire(t *testing.T) {
 				}
 				time.Sleep(time.Minute - 1)
 				require.Equal(t, "v", conn.HGet(ctx, "h", "f").Val())
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				require.ErrorIs(t, conn.HGet(ctx, "h", "f").Err(), redis.Nil)
 			})
 		})

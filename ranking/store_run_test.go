@@ -75,7 +75,6 @@ func moveCases() (all []moveCase) {
 				return b.SetMany(ctx, map[string]float64{"x": 7, "y": 8, "z": 9})
 			}},
 			moveCase{"Trim", opts, tied, func(ctx context.Context, b *ranking.Leaderboard) error {
-				//lint:ignore SA1019 It has a script of its own.
 				return failure(b.Trim(ctx, 1))
 			}},
 		)
