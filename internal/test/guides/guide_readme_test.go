@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/lock"
@@ -56,9 +55,10 @@ func TestSendInvoice(t *testing.T) {
 		defer locks.Close()
 		held, err := locks.Mutex("invoice:42").Lock(t.Context())
 		require.NoError(t, err)
-		began := time.Now()
-		time.AfterFunc(time.Minute, func() { assert.NoError(t, held.Release(t.Context())) })
+		began, released := time.Now(), make(chan error, 1)
+		time.AfterFunc(time.Minute, func() { released <- held.Release(t.Context()) })
 		require.Equal(t, "sending 42\n", printed(t, func() error { return sendInvoice(t.Context(), locks) }))
 		require.Equal(t, time.Minute, time.Since(began), "it waits for the holder")
+		require.NoError(t, <-released)
 	})
 }

@@ -42,7 +42,10 @@ func TestKeysAreBoundedAndFreed(t *testing.T) {
 			for i := range maxKeys + 10 {
 				ask(p, strconv.Itoa(2*i+period), hotCalls)
 			}
-			require.Equal(t, []int{maxKeys, maxKeys}, []int{len(p.cold), len(p.hot)})
+			p.mu.Lock() // A tick is due.
+			sizes := []int{len(p.cold), len(p.hot)}
+			p.mu.Unlock()
+			require.Equal(t, []int{maxKeys, maxKeys}, sizes)
 			time.Sleep(hold)
 			synctest.Wait()
 		}
@@ -58,6 +61,8 @@ func TestHotKeysAreCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, key := New(Config{Counter: exhausted{}, Hold: hold}), strings.Repeat("x", 1000)[:5]
 		ask(p, key, hotCalls)
+		p.mu.Lock() // A tick is due.
+		defer p.mu.Unlock()
 		require.Len(t, p.hot, 1)
 		for kept := range p.hot {
 			require.NotSame(t, unsafe.StringData(key), unsafe.StringData(kept))
