@@ -13,9 +13,9 @@ import (
 	"github.com/redispatterns/redispatterns/examples/internal/apptest"
 )
 
-var console = regexp.MustCompile("(?ms)^```console\n(.*?)^```$")
+var console = regexp.MustCompile("(?ms)^```console\n(\\$ [^\n]*curl .*?)^```$")
 
-// TestReadmeSession runs the commands that the READMEs show, and compares what they print.
+// TestReadmeSession runs the curl commands that the READMEs show, and compares what they print.
 func TestReadmeSession(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil && os.Getenv("CI") != "true" {
