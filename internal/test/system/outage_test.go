@@ -24,6 +24,10 @@ type outage struct {
 	begin func(t *testing.T) (c redispatterns.Client, strike, heal func() error)
 }
 
+// refused has the causes of a closed port. go-redis dials several times before it reports the refusal,
+// and on a busy machine the limiter's timeout can end first.
+var refused = []string{"connection refused", "no connection to Redis"}
+
 var outages = []outage{
 	{"Redis hangs", []string{"no reply from Redis", "no connection to Redis"}, false, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
 		s, p := redistest.Own(t)
@@ -36,7 +40,7 @@ var outages = []outage{
 		c := cluster.Client(t, func(o *redis.ClusterOptions) { o.ContextTimeoutEnabled = true })
 		return c, shard.Master.Pause, shard.Master.Resume
 	}},
-	{"Nothing listens on the port", []string{"connection refused"}, false, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
+	{"Nothing listens on the port", refused, false, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
 		s, p := redistest.Own(t)
 		c := s.Client(t, ends, func(o *redis.Options) { o.Network, o.Addr = "tcp", p.Addr })
 		return c, func() error { p.Kill(); return nil }, p.Restart
@@ -69,7 +73,7 @@ var outages = []outage{
 		}
 		return s.Client(t, ends), replicaOf("127.0.0.1", "1"), replicaOf("no", "one")
 	}},
-	{"A master dies and its replica takes over", []string{"connection refused"}, true, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
+	{"A master dies and its replica takes over", refused, true, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
 		cluster := redistest.Replicated(t, 4*time.Second)
 		shard, err := cluster.ShardOf(ctx, "ratelimit:x:0")
 		require.NoError(t, err)
