@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -112,10 +113,19 @@ func (c *check) holdLong() *lock.Lease {
 // learns of the loss from its next request.
 func (c *check) overtaken(held *lock.Lease) {
 	other := c.takenOver(held.Name())
-	require.ErrorIs(c, held.Extend(c, lease), lock.ErrLost)
+	// go-redis has one pool for commands and one for pipelines. For up to a second after a failover,
+	// either can still return the error of a dial to the old master.
+	settled := func(call func() error) (err error) {
+		c.eventually(func() bool {
+			err = call()
+			return errors.Is(err, lock.ErrLost) || !errors.Is(err, syscall.ECONNREFUSED)
+		}, "a connection")
+		return err
+	}
+	require.ErrorIs(c, settled(func() error { return held.Extend(c, lease) }), lock.ErrLost)
 	require.ErrorIs(c, context.Cause(held.Context(c)), lock.ErrLost)
 	require.ErrorIs(c, held.Release(c), lock.ErrLost)
-	require.NoError(c, other.Release(c), "the one who lost it has not released the other's")
+	require.NoError(c, settled(func() error { return other.Release(c) }), "the one who lost it has not released the other's")
 }
 
 // takenOver acquires a lock that must be free.

@@ -127,7 +127,7 @@ func (c *check) limitedStatus(l *ratelimit.Limiter) int {
 // countedLimits sends events to a limit that is reached and to one that is not. No limit may be
 // exceeded, and acknowledged events may only be lost if the fault loses writes.
 func (c *check) countedLimits(loses bool) {
-	const narrow, wide = 20, 10_000
+	const narrow, wide = 20, 1_000_000 // No fault lasts long enough to use up the wide limit.
 	type count struct {
 		tight, roomy                   *ratelimit.Limiter
 		acknowledged, unknown, allowed atomic.Int64
