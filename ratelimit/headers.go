@@ -61,8 +61,8 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 		if !mergeItem(h, name, policy, limit, rule.RetryAfter > 0) {
 			policies, limits = append(policies, policy), append(limits, limit)
 		}
-		if tightest == nil || rule.RetryAfter > tightest.RetryAfter ||
-			(rule.RetryAfter == tightest.RetryAfter && rule.Remaining < tightest.Remaining) {
+		if tightest == nil || cmp.Or(cmp.Compare(rule.RetryAfter, tightest.RetryAfter),
+			cmp.Compare(tightest.Remaining, rule.Remaining), cmp.Compare(rule.more, tightest.more)) > 0 {
 			tightest = rule
 		}
 	}
@@ -169,12 +169,15 @@ func splitList(line string) (items []string) {
 
 // setXRateLimit sets the X-RateLimit headers, unless another limiter has set tighter ones.
 func setXRateLimit(h http.Header, r Result, rule *RuleResult, asEpoch bool) {
-	if other, err := strconv.Atoi(h.Get("X-RateLimit-Remaining")); err == nil && r.Allowed && other <= rule.Remaining {
-		return
-	}
 	reset := seconds(rule.ResetAfter)
 	if asEpoch {
 		reset = time.Now().Add(rule.ResetAfter).Add(time.Second - 1).Unix() // rounded up
+	}
+	if other, err := strconv.Atoi(h.Get("X-RateLimit-Remaining")); err == nil && r.Allowed {
+		otherReset, _ := strconv.ParseInt(h.Get("X-RateLimit-Reset"), 10, 64)
+		if other < rule.Remaining || (other == rule.Remaining && otherReset >= reset) {
+			return
+		}
 	}
 	h.Set("X-RateLimit-Limit", decimal(int64(rule.Limit)))
 	h.Set("X-RateLimit-Remaining", decimal(int64(rule.Remaining)))

@@ -35,7 +35,7 @@ func (w *waiter) isPatient() bool {
 func (w *waiter) outlast(ctx context.Context, cause error) {
 	w.Failed(cause)
 	w.limiter.log.delayed(ctx, cause)
-	for cause != nil && w.isPatient() && rediscall.Sleep(ctx, outagePause) {
+	for redisstore.IsOutage(cause) && w.isPatient() && rediscall.Sleep(ctx, outagePause) {
 		_, cause = w.limiter.decideInRedis(ctx, w.req.AsPeek())
 	}
 }

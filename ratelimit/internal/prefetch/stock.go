@@ -10,7 +10,7 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit/internal/quota"
 )
 
-// A stock has events that Redis has counted and no caller has got yet. Only left changes, and only
+// A stock has events that Redis has counted and no caller has got yet. Only the counts change, and only
 // while the stock is that of a demand. Whoever removes it from there refunds what is left.
 type stock struct {
 	decision meter.Decision
@@ -19,6 +19,7 @@ type stock struct {
 	life     time.Duration // from asked
 	expiry   *time.Timer
 	left     int
+	overrun  int // what corrections have added to the key since the fetch
 }
 
 // mostHeld returns how many events a stock may have: 1% of the smallest limit.
@@ -54,6 +55,22 @@ func (p *Prefetcher) Take(req meter.Request) (meter.Decision, bool) {
 	}
 	p.mu.Unlock()
 	return aged(s.decision, left, age), true
+}
+
+// Overrun notes a correction. Once events have cost 1% of the limit more than was counted for them, the
+// stock may stand for far more than that, so it is given back and Redis decides for a while.
+func (p *Prefetcher) Overrun(c meter.Correction) {
+	if p == nil || c.To <= c.Cost {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if k := p.hot[c.Key]; k != nil && k.stock != nil {
+		if k.stock.overrun += c.To - c.Cost; k.stock.overrun > mostHeld(c.Limits) {
+			p.retireLocked(k)
+			k.pausedUntil = time.Now().Add(p.config.Hold)
+		}
+	}
 }
 
 // fetch refunds the old stock, if any, and asks for the events of req and extra ones, which become the
