@@ -58,6 +58,7 @@ type acquisition struct {
 	called  time.Time
 	waited  bool    // The call has joined the queue. Only its goroutine writes this.
 	delayed bool    // The call has waited, with this acquisition or an earlier one that missed its turn.
+	isTerm  bool    // Lead has the lease. This is set before any caller learns the token.
 	waiter  *waiter // It is set while the call waits, and guarded by the Locker's mutex.
 
 	releasing turn // It serializes release and complete.

@@ -18,7 +18,8 @@ var errWrongToken = fmt.Errorf("%w: no holder has this token", ErrLost)
 // not hold the mutex. After any other error it is safe to call Release again.
 //
 // Like Lease.Release, it also works if ctx is done. For a lease of the same Locker it is the
-// same as Lease.Release, so Options.Observe sees Released and not Lost.
+// same as Lease.Release, so Options.Observe sees Released and not Lost. A term of Lead is
+// always lost, so that Lead campaigns again.
 func (m *Mutex) Release(ctx context.Context, token string) error {
 	s, l := &m.spec, m.spec.locker
 	if err := s.ready(); err != nil {
@@ -33,7 +34,7 @@ func (m *Mutex) Release(ctx context.Context, token string) error {
 	l.mu.Unlock()
 	isOwn := a != nil && a.spec.kind == mutex && a.spec.key() == s.key()
 	maybeAdopted := len(tokens) > 1 // then Redis may know the lease under another token
-	if isOwn && !maybeAdopted && a.held() {
+	if isOwn && !maybeAdopted && !a.isTerm && a.held() {
 		return a.release(ctx)
 	}
 	held, err := s.releaseForeign(ctx, tokens)

@@ -15,8 +15,8 @@ import (
 // is released in the background. If that fails too, the lock becomes an orphan, which a sweep releases
 // when Redis is back. The limits bound memory in an outage; a lock beyond them expires by itself.
 const (
-	maxCleaners      = 100         // This many goroutines send clean-ups at a time.
-	maxCleanups      = 10_000      // This many locks can wait for a clean-up.
+	maxCleaners      = 100         // This many goroutines send clean-ups to one server at a time.
+	maxCleanups      = 10_000      // This many locks of one server can wait for a clean-up.
 	maxCleanupTokens = 1000        // One request releases this many tokens.
 	maxBacklog       = 100_000     // This many tokens of one lock can wait for a request.
 	lateness         = time.Second // A request may arrive this long after its caller gave up.
@@ -31,15 +31,23 @@ type cleanup struct {
 	ttl    time.Duration // It is the longest TTL that one of the callers asked for.
 }
 
+// A cleanupLine has the clean-ups for one server, so that a server that hangs delays only its own. It is
+// guarded by the Locker's mutex.
+type cleanupLine struct {
+	due      []*cleanup // These wait for a cleaner, oldest first.
+	cleaners int        // This many goroutines run cleanUp.
+}
+
 // releaseLater releases in the background what the tokens may have acquired. If late is set, it does so
 // again after a second, because a request may still arrive. If many callers give up at once, they share
 // a few requests.
 func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
 	l := s.locker
+	line := l.cleanupLines.At(l.client.Server(s.key()))
 	l.mu.Lock()
 	c := l.cleanups[s.key()]
 	isFirst := c == nil
-	if (isFirst && len(l.cleanups) >= maxCleanups) || (!isFirst && len(c.tokens) >= maxBacklog) {
+	if (isFirst && len(line.due) >= maxCleanups) || (!isFirst && len(c.tokens) >= maxBacklog) {
 		l.mu.Unlock()
 		l.warn(ctx, cleanupFailed, s.failed("release", errors.New("too many clean-ups are waiting for Redis")))
 		return
@@ -54,10 +62,10 @@ func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
 	}
 	closed := l.closing.Err() != nil
 	if isFirst && !closed {
-		l.dueCleanups = append(l.dueCleanups, c)
-		if l.cleaners < maxCleaners {
-			l.cleaners++
-			l.run(l.cleanUp)
+		line.due = append(line.due, c)
+		if line.cleaners < maxCleaners {
+			line.cleaners++
+			l.run(func() { l.cleanUp(line) })
 		}
 	}
 	l.mu.Unlock()
@@ -69,17 +77,17 @@ func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
 const cleanupFailed = "lock: a clean-up failed, the lock may stay held until it expires"
 
 // cleanUp sends clean-ups until none is due.
-func (l *Locker) cleanUp() {
+func (l *Locker) cleanUp(line *cleanupLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for goOn := true; goOn && len(l.dueCleanups) > 0; {
-		c := l.dueCleanups[0]
-		l.dueCleanups[0], l.dueCleanups = nil, l.dueCleanups[1:]
+	for goOn := true; goOn && len(line.due) > 0; {
+		c := line.due[0]
+		line.due[0], line.due = nil, line.due[1:]
 		l.mu.Unlock()
 		goOn = c.send()
 		l.mu.Lock()
 	}
-	l.cleaners--
+	line.cleaners--
 }
 
 // send sends requests until no tokens are left. It reports false if it gave up because Redis fails

@@ -25,7 +25,7 @@ type visit[T any] struct {
 	sess     *Session[T] // nil if there is none
 	failed   error       // of the last attempt to load it
 	failedAt time.Time
-	first    loading[T] // the context of the first load, which so costs no allocation
+	first    loading // the context of the first load, which so costs no allocation
 }
 
 // Value returns the visit itself for its Manager.
@@ -57,30 +57,30 @@ func (m *Manager[T]) visitOf(r *http.Request) *visit[T] {
 }
 
 // A loading is the context of a load, which holds the mutex of its visit. An Observer, a log handler
-// or a hook may pass this context to Get, which must not wait for that mutex.
-type loading[T any] struct {
-	context.Context
-	visit *visit[T]
-}
+// or a hook may pass this context to Get, which must wait neither for that mutex nor for that of
+// another Manager, whose load may be waiting for this one.
+type loading struct{ context.Context }
 
-// Value returns l itself for its visit.
-func (l *loading[T]) Value(key any) any {
-	if key == any(l.visit) {
+type loadingKey struct{}
+
+// Value returns l itself for loadingKey.
+func (l *loading) Value(key any) any {
+	if key == (loadingKey{}) {
 		return l
 	}
 	return l.Context.Value(key)
 }
 
 // String returns a name, for the same reason as that of a visit.
-func (l *loading[T]) String() string { return "session.Get" }
+func (l *loading) String() string { return "session.Get" }
 
 // markLoading returns the context for a load. The caller holds v.mu.
 func (v *visit[T]) markLoading(ctx context.Context) context.Context {
 	l := &v.first
-	if l.visit != nil { // an abandoned command of the first load may still read its context
-		l = new(loading[T])
+	if l.Context != nil { // an abandoned command of the first load may still read its context
+		l = new(loading)
 	}
-	l.Context, l.visit = ctx, v
+	l.Context = ctx
 	return l
 }
 
@@ -89,7 +89,7 @@ var errLoading = errors.New("session: get: the session is still being loaded")
 func (m *Manager[T]) get(ctx context.Context, v *visit[T]) (*Session[T], error) {
 	var waitingSince time.Time
 	if !v.mu.TryLock() {
-		if ctx.Value(v) != nil {
+		if ctx.Value(loadingKey{}) != nil {
 			return nil, errLoading
 		}
 		waitingSince = time.Now()
