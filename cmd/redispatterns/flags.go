@@ -41,7 +41,7 @@ func allFlags(r *request) *flag.FlagSet {
 	text(&r.window, "window", "show the window with this `LABEL`, such as 2026-08-09 or 2026-W32")
 	f.BoolVar(&r.json, "json", false, "print one JSON document instead of a table")
 	f.BoolVar(&r.apply, "apply", false, "make the change instead of printing what it would be")
-	f.BoolVar(&r.all, "all", false, "log out everybody, guests included; stands in for USER")
+	f.BoolVar(&r.all, "all", false, "end every session of one Store; stands in for USER")
 	f.BoolVar(&r.data, "data", false, "also print the values that the application has stored")
 	f.BoolVar(&r.lowestFirst, "lowest-first", false, "rank the lowest score first")
 	f.IntVar(&r.n, "n", 10, "print `N` rows")

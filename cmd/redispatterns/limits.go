@@ -2,8 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
 
 	"github.com/redispatterns/redispatterns/internal/inspect"
+	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
 var limiterPrefix = prefixFlag{usage: "the `PREFIX` in the limiter's options; stands in for NAME", replacesName: true}
@@ -27,7 +32,7 @@ know the limit, except that of a token bucket.`,
 			if !limit.BlockedUntil.IsZero() {
 				p.say("%q is blocked for another %s, until %s.", key, span(limit.BlockedUntil.Sub(limit.Now)), timestamp(limit.BlockedUntil))
 			}
-		}}, err
+		}}, withAddressHint(err, key)
 	},
 }
 
@@ -56,8 +61,17 @@ var limitsReset = command{
 				what += " and the block"
 			}
 			p.outcome(r.apply, "Removed", "remove", "%s of %q", what, key)
-		}}, err
+		}}, withAddressHint(err, key)
 	},
+}
+
+// withAddressHint helps an operator who has copied an address from a log.
+func withAddressHint(err error, key string) error {
+	counted, invalid := ratelimit.ClientIP()(&http.Request{RemoteAddr: key})
+	if errors.Is(err, inspect.ErrNotFound) && invalid == nil && counted != key && strings.Contains(key, ":") {
+		return fmt.Errorf("%w; ClientIP counts this address as %s", err, counted)
+	}
+	return err
 }
 
 func limiterAndKey(r request) (prefix, key string, err error) {

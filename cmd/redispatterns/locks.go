@@ -74,6 +74,9 @@ func lockRows(locks ...inspect.Lock) [][]string {
 	rows := [][]string{{"NAME", "ID", "KIND", "LABEL", "HOLDERS", "WAITERS", "TTL"}}
 	for _, l := range locks {
 		ttl := span(time.Duration(l.TTLMillis) * time.Millisecond)
+		if l.TTLMillis < 0 {
+			ttl = "never"
+		}
 		rows = append(rows, []string{l.Name, l.ID, string(l.Kind), l.Label, number(l.Holders), number(l.Waiters), ttl})
 	}
 	return rows

@@ -78,5 +78,8 @@ func endEverybody(ctx context.Context, in *inspect.Inspector, r request) (report
 	}
 	return report{logout, func(p *page) {
 		p.outcome(logout.Applied, "Ended", "end", "%s with the prefix %q", count(logout.Sessions, "session"), r.prefix)
+		for _, prefix := range logout.Spared {
+			p.say("The sessions of another Store remain: repeat this with -prefix %q.", prefix)
+		}
 	}}, err
 }

@@ -35,6 +35,9 @@ func printUsage(p *page, usage inspect.Usage) {
 	p.table(rows)
 	p.table(keyRows("LARGEST KEYS", usage.Largest))
 	p.table(keyRows("MISSING TTL", usage.WithoutTTL))
+	for _, db := range usage.OtherDatabases {
+		p.say("Database %d has keys too, which are not counted here: end the URL with /%d.", db, db)
+	}
 	if usage.Unmeasured > 0 {
 		p.say("The memory of %s is missing, because Redis refused MEMORY USAGE.", count(usage.Unmeasured, "key"))
 	}

@@ -130,7 +130,10 @@ func (b namedBoard) describe(ctx context.Context, top *BoardTop) error {
 	if err := b.in.measureBoards(ctx, []boardfmt.Key{b.whole()}, sizes); err != nil {
 		return err
 	}
-	if err := b.in.scan(ctx, b.pattern(), func(keys []string) error { return b.in.measureBoards(ctx, b.own(keys), sizes) }); err != nil {
+	err := b.in.scan(ctx, b.pattern(), func(keys []string) error {
+		return cmp.Or(b.checkPrefix(keys), b.in.measureBoards(ctx, b.own(keys), sizes))
+	})
+	if err != nil {
 		return err
 	}
 	boards := groupBoards(sizes)
@@ -248,7 +251,12 @@ func (in *Inspector) RemoveFromBoard(ctx context.Context, prefix, name, member s
 		return found && apply, nil
 	}
 	// The board itself comes last, because a merge of its windows could fill it again.
-	err = in.sweep(ctx, b.pattern(), func(keys []string) (bool, error) { return erase(b.own(keys)) })
+	err = in.sweep(ctx, b.pattern(), func(keys []string) (bool, error) {
+		if err := b.checkPrefix(keys); err != nil {
+			return false, err
+		}
+		return erase(b.own(keys))
+	})
 	if err == nil {
 		_, err = erase([]boardfmt.Key{b.whole()})
 	}
@@ -278,8 +286,8 @@ func (b namedBoard) erase(ctx context.Context, part boardfmt.Key, member string,
 		return 0, err
 	}
 	standing, err := board.Get(ctx, member)
-	if err == nil && apply {
-		err = board.Remove(ctx, member)
+	if apply && (err == nil || errors.Is(err, ranking.ErrNotFound)) { // a running merge may be about to add the member
+		err = cmp.Or(board.Remove(ctx, member), err)
 	}
 	return standing.Score, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -105,7 +106,25 @@ func (b namedBoard) whole() boardfmt.Key { return boardfmt.Key{Prefix: b.prefix,
 
 // pattern matches the windows and the shards of b, and other keys too.
 func (b namedBoard) pattern() string {
-	return keyscan.Escape(b.prefix) + "~*" + keyscan.Escape(b.name) + "*"
+	return keyscan.Escape(b.prefix) + "*~*" + keyscan.Escape(b.name) + "*"
+}
+
+// checkPrefix returns an error if one of the keys shows that the application opens b with a longer prefix.
+// Its windows and companions would be missed.
+func (b namedBoard) checkPrefix(keys []string) error {
+	for _, key := range keys {
+		longer, _, _ := strings.Cut(key, "~")
+		name, ok := strings.CutPrefix(b.key, longer)
+		if !ok || len(longer) <= len(b.prefix) {
+			continue
+		}
+		part, _ := boardfmt.Parse(key, longer)
+		companion := func(role string) string { return boardfmt.KeysOf(longer, b.key).Companion(boardfmt.Window{}, role) }
+		if (part.Board == b.key && part.Window.Kind != "") || key == companion(boardfmt.Scores) || key == companion(boardfmt.Numbers) {
+			return fmt.Errorf("this is the board %q with the prefix %q: pass these", name, longer)
+		}
+	}
+	return nil
 }
 
 // own returns those of the keys that are windows or shards of b.

@@ -28,7 +28,7 @@ type Lock struct {
 	Lease     string   `json:"lease,omitempty"` // It is the Lease.ID of an exclusive holder, as in logs.
 	Holders   int64    `json:"holders"`
 	Waiters   int64    `json:"waiters"` // At most 100 of each process are counted.
-	TTLMillis int64    `json:"ttl_ms"`  // The lock expires after this time unless it is renewed.
+	TTLMillis int64    `json:"ttl_ms"`  // The lock expires after this time unless it is renewed; -1 for never.
 }
 
 // A LockKind tells how a lock is held.
@@ -142,7 +142,7 @@ func (s storedLock) check() error {
 	switch {
 	case !s.isString:
 		return fmt.Errorf("the key %q is no lock: it is not a string", key)
-	case s.pttl == noTTL:
+	case s.pttl == noTTL && s.prefix == "": // Below the prefix, such a key holds its lock for ever.
 		return fmt.Errorf("the key %q is no lock: it has no TTL", key)
 	case s.pttl == noKey || s.value == "":
 		return fmt.Errorf("lock %q: %w, so nobody holds it", s.name, ErrNotFound)

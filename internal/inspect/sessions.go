@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -204,6 +205,23 @@ func (in *Inspector) callEndAll(ctx context.Context, prefix, user string, ended 
 type EverybodyLogout struct {
 	Sessions int  `json:"sessions"` // how many were ended, or would be
 	Applied  bool `json:"applied"`
+
+	// Spared lists the longer prefixes of other Stores that have sessions.
+	Spared []string `json:"spared,omitempty"`
+}
+
+// noteSpared adds the longer prefixes of those keys that are named like sessions.
+func (l *EverybodyLogout) noteSpared(prefix string, keys []string) {
+	const most = 20
+	for _, key := range keys {
+		other := key[:len(key)-sessionfmt.IDLen]
+		// Without the colon, the "prefix" could be the beginning of another library's secret.
+		isOther := other != prefix && strings.HasSuffix(other, ":") && sessionfmt.KindOf(key, prefix) == sessionfmt.Session
+		if isOther && len(l.Spared) < most && !slices.Contains(l.Spared, other) {
+			l.Spared = append(l.Spared, other)
+			slices.Sort(l.Spared)
+		}
+	}
 }
 
 // EndAllSessions ends every session with exactly this prefix that began before the call, guests'
@@ -221,9 +239,10 @@ func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bo
 	if err != nil {
 		return result, err
 	}
-	pattern := keyscan.Escape(prefix) + sessionfmt.IDPattern
+	pattern := keyscan.Escape(prefix) + "*" + sessionfmt.IDPattern
 	if !apply {
 		err = in.scan(ctx, pattern, func(keys []string) error {
+			result.noteSpared(prefix, keys)
 			keys, err := earlierSessions(ctx, c, prefix, keys, isLater)
 			result.Sessions += len(keys)
 			return err
@@ -231,6 +250,7 @@ func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bo
 		return result, err
 	}
 	err = in.sweep(ctx, pattern, func(keys []string) (bool, error) {
+		result.noteSpared(prefix, keys)
 		keys, err := earlierSessions(ctx, c, prefix, keys, isLater)
 		if err != nil || len(keys) == 0 {
 			return false, err

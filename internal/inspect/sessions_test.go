@@ -190,7 +190,7 @@ func TestEndAllSessions(t *testing.T) {
 			for _, apply := range []bool{false, true} {
 				result, err := site.in.EndAllSessions(ctx, site.prefix, apply)
 				require.NoError(t, err)
-				require.Equal(t, inspect.EverybodyLogout{Sessions: len(all), Applied: apply}, result)
+				require.Equal(t, inspect.EverybodyLogout{Sessions: len(all), Applied: apply, Spared: []string{site.prefix + "staff:"}}, result)
 			}
 			for _, sess := range all {
 				require.False(t, site.alive(sess))

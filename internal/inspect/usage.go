@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ type Usage struct {
 
 	// Unmeasured counts the keys for which Redis refused MEMORY USAGE. They count as 0 bytes.
 	Unmeasured int64 `json:"unmeasured"`
+
+	// OtherDatabases have keys too, which share the server's memory and are not measured.
+	OtherDatabases []int `json:"other_databases,omitempty"`
 }
 
 // A PackageUsage sums up the keys of one package.
@@ -88,7 +92,23 @@ func (in *Inspector) Usage(ctx context.Context, prefix, namespace string) (Usage
 	if err != nil {
 		return Usage{}, err
 	}
+	t.OtherDatabases = in.otherDatabases(ctx)
 	return t.result(), nil
+}
+
+// otherDatabases returns nothing for a Cluster, which has only one, or if Redis refuses INFO.
+func (in *Inspector) otherDatabases(ctx context.Context) (others []int) {
+	single, ok := in.Client.(*redis.Client)
+	if !ok {
+		return nil
+	}
+	for line := range strings.Lines(single.Info(ctx, "keyspace").Val()) {
+		var db int
+		if _, err := fmt.Sscanf(line, "db%d:", &db); err == nil && db != single.Options().DB {
+			others = append(others, db)
+		}
+	}
+	return others
 }
 
 // A keyOwner recognizes the keys of a package under one prefix.
@@ -145,7 +165,7 @@ func (t *usageTally) classify(key string) (row int, prefix string, needsTTL bool
 		if ours, needsTTL := o.owns(key, o.prefix); ours && o.row == limitRow {
 			return o.row, throughColon(o.prefix), needsTTL // The limiter's name follows.
 		} else if ours {
-			return o.row, o.prefix, needsTTL
+			return o.row, max(o.prefix, throughColon(t.scanned)), needsTTL // Both begin the key, so this is the longer.
 		}
 	}
 	return otherRow, throughColon(t.scanned), false
