@@ -13,7 +13,12 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternssessionsunavailable
 
       - alert: RedispatternsRateLimitsUnavailable
-        expr: sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m])) > 0
+        # A busy limiter meets a timeout now and then, which is no outage.
+        expr: |
+          sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m])) > 0
+          unless
+          sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m]))
+            < 0.001 * sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source="redis"}[2m]))
         for: 3m
         labels:
           severity: critical
@@ -22,7 +27,13 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternsratelimitsunavailable
 
       - alert: RedispatternsLocksUnavailable
-        expr: sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m])) > 0
+        # The second part is for jobs that run less often than every two minutes.
+        expr: |
+          sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m])) > 0
+          or
+          sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h])) > 0
+            and sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h] offset 1h)) > 0
+            unless sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[1h])) > 0
         for: 3m
         labels:
           severity: critical

@@ -43,11 +43,11 @@ func (*clone) NoRetry() bool { return true }
 
 // Args marks the call as sent, because go-redis cannot write a command without its arguments.
 //
-// A withdrawn command cannot leave a pipeline that waits for a connection. It becomes a bare HELLO,
-// which changes nothing and which every ACL allows.
+// A withdrawn command cannot leave a pipeline that waits for a connection. It becomes a HELLO with
+// a version that no server has. That changes nothing, and every ACL allows it.
 func (c *clone) Args() []any {
 	if !c.call.state.CompareAndSwap(queued, sent) && c.call.state.Load() == withdrawn {
-		c.Cmder = redis.NewCmd(context.Background(), "hello")
+		c.Cmder = redis.NewCmd(context.Background(), "hello", 0)
 	}
 	return c.Cmder.Args()
 }

@@ -52,7 +52,8 @@ func (in *inspection) checkScripts(ctx context.Context, server topology.Identity
 	}
 	if refusal := run("eval", "return redis.call('PUBLISH', 'lock:~wakeups:check', '')"); refusal != nil {
 		in.report(fmt.Sprintf("scripts may not PUBLISH to lock:~wakeups:*, so lock waiters must poll (%v)", refusal),
-			"if this user takes locks with the default Prefix, allow PUBLISH in scripts: +publish &lock:~wakeups:* in the ACL")
+			"if this user takes locks with the default Prefix, add +publish +subscribe +ping to the ACL, "+
+				"and &lock:~wakeups:* unless it has all channels")
 	}
 }
 

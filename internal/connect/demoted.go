@@ -91,8 +91,9 @@ func (w *roleWatch) around(ctx context.Context, call func() error) error {
 		w.covered.Store(true)
 	}
 	// Without an idle connection, HELLO would open one, which says nothing about the others.
-	if pool.IdleConns > 0 && w.takeQuestion(min(calls, int32(pool.TotalConns))) {
-		w.ask(ctx, int(pool.IdleConns), 2*took+roleSlack)
+	if asked := w.asked.Load(); pool.IdleConns > 0 && asked < w.questions(min(calls, int32(pool.TotalConns))) &&
+		w.asked.CompareAndSwap(asked, asked+1) {
+		w.ask(ctx, int(pool.IdleConns), asked == 0, 2*took+roleSlack)
 	}
 	return err
 }
@@ -116,18 +117,14 @@ func (w *roleWatch) questions(busy int32) int32 {
 	return busy
 }
 
-func (w *roleWatch) takeQuestion(busy int32) bool {
-	asked := w.asked.Load()
-	return asked < w.questions(busy) && w.asked.CompareAndSwap(asked, asked+1)
-}
-
 // ask closes idle connections until one leads to a primary. The caller waits a little, or its next
 // call would take the connection first. Its deadline does not apply: a timeout closes a connection.
-func (w *roleWatch) ask(ctx context.Context, idle int, patience time.Duration) {
+func (w *roleWatch) ask(ctx context.Context, idle int, isFirst bool, patience time.Duration) {
 	own, done := context.WithTimeout(context.WithValue(context.WithoutCancel(ctx), asking{}, true), roleTimeout)
 	go func() {
 		defer done()
-		rotates := w.client.Options().PoolFIFO // Then every idle connection is in use in its turn.
+		// In a pool that rotates, every idle connection is in use in its turn. One question visits them all.
+		rotates := w.client.Options().PoolFIFO && (isFirst || w.found.Load())
 		for range idle {
 			demoted, err := w.closeIfDemoted(own)
 			w.report(own, demoted, err)
@@ -147,7 +144,7 @@ func (w *roleWatch) ask(ctx context.Context, idle int, patience time.Duration) {
 func (w *roleWatch) closeIfDemoted(ctx context.Context) (bool, error) {
 	conn := oneTry{w.client.Conn()}
 	defer conn.Close()
-	if replica, err := topology.IsReplica(ctx, conn); !replica {
+	if replica, err := topology.IsReplica(ctx, w.client, conn); !replica {
 		return false, err
 	}
 	w.found.Store(true)

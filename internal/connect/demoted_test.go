@@ -34,12 +34,13 @@ func newOneAddress(t *testing.T, s *redistest.Server) *oneAddress {
 	s.Mini.Server().SetPreHook(func(peer *server.Peer, command string, args ...string) bool {
 		a.mu.Lock()
 		role := "master"
+		_, isOpen := a.demoted[peer]
 		if a.demoted[peer] {
 			role = "replica"
 		} else {
 			a.demoted[peer] = false
 		}
-		isQuestion := command == "HELLO" && len(args) == 0
+		isQuestion := command == "HELLO" && isOpen
 		if isQuestion {
 			a.questions++
 		}
@@ -220,7 +221,7 @@ func TestRoleWatchLogs(t *testing.T) {
 	require.Regexp(t, "could not ask.*closed network connection", lines[1])
 }
 
-// refuseQuestions is a hook that fails each HELLO without arguments.
+// refuseQuestions is a hook that fails each HELLO but that of a handshake.
 type refuseQuestions struct{ redistest.Around }
 
 func (refuseQuestions) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
@@ -229,7 +230,7 @@ func (refuseQuestions) ProcessPipelineHook(next redis.ProcessPipelineHook) redis
 
 func (refuseQuestions) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
-		if cmd.Name() == "hello" && len(cmd.Args()) == 1 {
+		if cmd.Name() == "hello" && cmd.NoRetry() {
 			return net.ErrClosed
 		}
 		return next(ctx, cmd)

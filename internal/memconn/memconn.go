@@ -1,7 +1,7 @@
 // Package memconn connects a client to a miniredis in the same process, without a socket. It serves
 // package memredis and the tests that run in virtual time.
 //
-// A write never blocks. On net.Pipe, which miniredis offers, a long pipeline deadlocks: the server
+// A write never waits for buffer space. On net.Pipe, which miniredis offers, a long pipeline deadlocks: the server
 // cannot write its first reply while the client still writes commands. A read blocks durably in the
 // sense of testing/synctest, and its deadline follows the bubble's clock.
 //
@@ -13,6 +13,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"sync"
 	"time"
 
@@ -48,6 +49,7 @@ type stream struct {
 	mu            sync.Mutex
 	changed       sync.Cond // wakes the reader
 	unread        bytes.Buffer
+	writes        int
 	closed        bool
 	waiting       bool // the reader is blocked
 	readDeadline  time.Time
@@ -114,7 +116,32 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
+// subscription matches the commands for whose reply go-redis does not wait.
+var subscription = regexp.MustCompile(`^\*\d+\r\n\$\d+\r\np?(un)?subscribe\r\n`)
+
+// wholeCommand is the size below which a write cannot be the first part of a longer command.
+const wholeCommand = 4 << 10
+
+// Write returns only when a subscription is in effect. Redis runs commands in the order of their arrival,
+// but the goroutines of miniredis would let a later PUBLISH overtake it.
 func (c *conn) Write(p []byte) (int, error) {
+	if c.gate == nil || len(p) >= wholeCommand || !subscription.Match(p) {
+		return c.write(p)
+	}
+	s := c.in
+	s.mu.Lock()
+	before := s.writes
+	s.mu.Unlock()
+	n, err := c.write(p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for err == nil && s.writes == before && !s.closed {
+		s.changed.Wait()
+	}
+	return n, err
+}
+
+func (c *conn) write(p []byte) (int, error) {
 	s := c.out
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,6 +151,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	case passed(s.writeDeadline):
 		return 0, timeout("write")
 	}
+	s.writes++
 	s.changed.Broadcast()
 	return s.unread.Write(p)
 }

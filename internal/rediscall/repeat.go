@@ -67,7 +67,7 @@ func repeat[T any](
 func (c *Client) discardDeadConns(ctx context.Context, key string) {
 	server, idle := topology.IdleConns(ctx, c.Redis, key)
 	for range idle {
-		if !isDisconnect(server.Process(ctx, noRetry{redis.NewCmd(ctx, "hello")})) {
+		if !isDisconnect(server.Process(ctx, noRetry{redis.NewCmd(ctx, topology.Hello(server)...)})) {
 			return
 		}
 	}
