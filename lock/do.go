@@ -31,7 +31,7 @@ func (l *Lease) during(ctx context.Context, fn func(context.Context, *Lease) err
 		switch ended := l.Release(ctx); {
 		case !errors.Is(ended, ErrLost) || errors.Is(err, ErrLost):
 		case err != nil:
-			err = fmt.Errorf("%w: %w", ErrLost, err)
+			err = fmt.Errorf("%w: %w", ended, err)
 		case !l.isZero():
 			l.impl.locker().warn(ctx, "lock: the lock was lost before the work ended", ended)
 		}
