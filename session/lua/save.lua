@@ -10,7 +10,7 @@
 local version = redis.call('HGET', KEYS[1], '_v')
 if version == ARGV[1] then -- a repetition finds the new version instead
   version = ARGV[2]
-  local set = 4 + tonumber(ARGV[3])
+  local set = 4 + ARGV[3]
   -- HSET is the first write, so that a full Redis refuses the script.
   redis.call('HSET', KEYS[1], '_v', version, unpack(ARGV, set))
   if set > 4 then redis.call('HDEL', KEYS[1], unpack(ARGV, 4, set - 1)) end

@@ -46,9 +46,11 @@ func encodeAnchored(limit quota.Limit) *encoding {
 // before its first event, so nothing can be reserved in it.
 func (a *anchoredWindow) Decide(ctx context.Context, req meter.Request) (meter.Decision, error) {
 	e, effect := a.last.of(req.Limits[0], encodeAnchored), atMostOnce
-	args := append(append(make([]any, 0, 5), e.args...), req.N)
+	args := append(make([]any, 0, 5), e.args...)
 	if req.Purpose == meter.Peeking {
-		args, effect = append(args, "peek"), reads
+		args, effect = append(args, req.N, "peek"), reads
+	} else if req.N != 1 {
+		args = append(args, req.N)
 	}
 	r, err := a.runLocated(ctx, anchoredWindowScript, effect, req.Key, e.sibling, args...)
 	if err == nil {

@@ -20,8 +20,12 @@ type recentGroup [8]atomic.Uint32
 
 func newRecent() *recent { return &recent{seed: maphash.MakeSeed()} }
 
-func (r *recent) group(key string) (group *recentGroup, hash uint32) {
+// group tells the end of a window from the rest, because what was learned earlier does not hold there.
+func (r *recent) group(key string, isLate bool) (group *recentGroup, hash uint32) {
 	sum := maphash.String(r.seed, key)
+	if isLate {
+		sum = ^sum
+	}
 	return &r.groups[sum%uint64(len(r.groups))], uint32(sum>>32) | 1
 }
 
@@ -34,13 +38,13 @@ func (g *recentGroup) has(hash uint32) bool {
 	return false
 }
 
-func (r *recent) hasRoom(key string) bool {
-	group, hash := r.group(key)
+func (r *recent) hasRoom(key string, isLate bool) bool {
+	group, hash := r.group(key, isLate)
 	return group.has(hash)
 }
 
-func (r *recent) set(key string, hasRoom bool) {
-	group, hash := r.group(key)
+func (r *recent) set(key string, isLate, hasRoom bool) {
+	group, hash := r.group(key, isLate)
 	switch known := group.has(hash); {
 	case hasRoom && !known:
 		for i := 0; i < len(group) && hash != 0; i++ { // the oldest drops out

@@ -5,47 +5,44 @@
 -- ARGV[1]  the tag of the limit
 -- ARGV[2]  the limit
 -- ARGV[3]  the length of a window
--- ARGV[4]  n, or the change of a cost
+-- ARGV[4]  n, or the change of a cost; absent if one event is to be counted
 -- ARGV[5]  "peek" to change nothing; for a change of a cost, the start of its window; or absent
 --
 -- Returns the events in the window, how long it still lasts, and its start if n events were counted.
 
 --#include include/now.lua
 
--- Conversions cost Redis more here than commands do. So "+ 0" replaces tonumber, which parses twice, and
--- the start is kept as text.
-local key, tag, length, n, mode = KEYS[1], ARGV[1], ARGV[3] + 0, ARGV[4] + 0, ARGV[5]
-local began, used
+-- Conversions and closures cost Redis more here than commands do. So "+ 0" replaces tonumber, which parses
+-- twice, the start is kept as text, and the usual request defines no function.
+local ARGV = ARGV
+local key, tag, length, n, mode = KEYS[1], ARGV[1], ARGV[3] + 0, (ARGV[4] or 1) + 0, ARGV[5]
+local STATE, MOST = '^(%d+) (%d+) 0 00(%d+)$', 2 ^ 53 - 1
 
-local function read(from)
-  local value = redis.pcall('GET', from)
-  if type(value) ~= 'string' then return value or 'nobody' end
-  local owner
-  began, used, owner = string.match(value, '^(%d+) (%d+) 0 00(%d+)$')
-  if owner == tag then return 'self' end
-  began, used = nil, nil
-  return 'other'
-end
-
-local mainOwner = read(key)
-if mainOwner ~= 'self' then
+local value = redis.pcall('GET', key)
+local began, used, owner = string.match(type(value) == 'string' and value or '', STATE)
+if owner ~= tag then
 --#include include/locate.lua
   local refusal
-  key, refusal = locate(function(from) return from == KEYS[1] and mainOwner or read(from) end)
+  key, refusal = locate(function(from)
+    if from ~= KEYS[1] then value = redis.pcall('GET', from) end
+    began, used, owner = string.match(type(value) == 'string' and value or '', STATE)
+    return type(value) ~= 'string' and (value or 'nobody') or owner == tag and 'self' or 'other'
+  end)
   if not key then return refusal end
+  if owner ~= tag then began, used = '0', 0 end
 end
 
-local MOST = 2 ^ 53 - 1
-local start = began and began + 0 or 0
+local start = began + 0
 local left = start + length - now
-used = used and used + 0 or 0
+used = used + 0
 if used > MOST then used = MOST end
 
 -- %d is much faster than %.0f, but may have only 32 bits.
-local function state(events) return string.format(events < 2 ^ 31 and '%s %d 0 00%s' or '%s %.0f 0 00%s', began, events, tag) end
+local form = used + n < 2 ^ 31 and used < 2 ^ 31 and '%s %d 0 00%s' or '%s %.0f 0 00%s'
 
 if mode and mode ~= 'peek' then
-  if left > 0 and start == mode + 0 then redis.call('SET', key, state(math.max(math.min(used + n, MOST), 0)), 'KEEPTTL') end
+  used = math.max(math.min(used + n, MOST), 0)
+  if left > 0 and start == mode + 0 then redis.call('SET', key, string.format(form, began, used, tag), 'KEEPTTL') end
   return {0, 0}
 end
 
@@ -58,19 +55,19 @@ if mode then return {used, left} end
 
 local fits = used + n <= ARGV[2] + 0
 if fits and not begins then
-  redis.call('SET', key, state(used + n), 'KEEPTTL')
+  redis.call('SET', key, string.format(form, began, used + n, tag), 'KEEPTTL')
   return {used + n, left, start}
 end
 local ttl = math.ceil(left / 1000)
 ttl = string.format(ttl < 2 ^ 31 and '%d' or '%.0f', ttl)
 if fits then
-  redis.call('SET', key, state(used + n), 'PX', ttl)
+  redis.call('SET', key, string.format(form, began, used + n, tag), 'PX', ttl)
   return {used + n, left, start}
 end
 
 -- A denial stands even if Redis cannot write these repairs.
 if begins then
-  redis.pcall('SET', key, state(used), 'PX', ttl)
+  redis.pcall('SET', key, string.format(form, began, used, tag), 'PX', ttl)
 else
   redis.pcall('PEXPIRE', key, ttl, 'NX')
 end

@@ -8,7 +8,7 @@
 -- ARGV[4]  "peek" to change nothing, "wait" if the caller goes on to the next window, or absent
 --
 -- Returns the count if the events fit. Otherwise the count, and 1 if the marker exists or else 0.
-local n, ttl, mode, value = tonumber(ARGV[1]), ARGV[3], ARGV[4], redis.call('GET', KEYS[1])
+local n, ttl, mode, value = ARGV[1] + 0, ARGV[3], ARGV[4], redis.call('GET', KEYS[1])
 if not value then
   if mode == 'peek' then return 0 end
   redis.call('SET', KEYS[1], ARGV[1], 'PX', ttl)
@@ -17,11 +17,15 @@ end
 if value ~= '0' and (#value > 16 or not string.match(value, '^[1-9]%d*$')) then
   return redis.error_reply('WRONGTYPE the value is not a count')
 end
-local used = tonumber(value)
-if used + n <= tonumber(ARGV[2]) then
+local used = value + 0
+if used + n <= ARGV[2] + 0 then
   if mode == 'peek' then return used end
   used = redis.call('INCRBY', KEYS[1], ARGV[1]) -- A full Redis refuses only a script's first write.
-  redis.call('PEXPIRE', KEYS[1], ttl, 'NX')
+  if used >= 16 and ttl + 0 <= 11000 then -- A busy counter near its end outlives an INCRBY that comes late.
+    redis.call('PEXPIRE', KEYS[1], ttl + 10000)
+  else
+    redis.call('PEXPIRE', KEYS[1], ttl, 'NX')
+  end
   return used
 end
 if KEYS[2] and mode == 'wait' then redis.call('SET', KEYS[2], '1', 'PX', ttl) end

@@ -25,7 +25,7 @@ local function usualDebt(state, mark, tag, perMicro)
   if not full or (taken ~= '' and tonumber(taken) > now) then return end
   full = full + 0 -- See now.lua for why this is not tonumber.
   if full < now then return 0, full end
-  return (full - now) * perMicro + (rest == '' and 0 or tonumber(rest)), full
+  return (full - now) * perMicro + (rest == '' and 0 or rest + 0), full
 end
 
 -- formatBucket returns the state for a debt, and when it expires. That is at the next multiple of ten
