@@ -225,23 +225,14 @@ func modelOf(opts ranking.Options, scores ...scored) *model {
 }
 
 // afterTrip is a hook that is called after each round trip of this package, except for NOSCRIPT.
-type afterTrip func(first redis.Cmder)
-
-func (afterTrip) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (f afterTrip) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error { return f.after(cmd, next(ctx, cmd)) }
-}
-
-func (f afterTrip) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, cmds []redis.Cmder) error { return f.after(cmds[0], next(ctx, cmds)) }
-}
-
-func (f afterTrip) after(cmd redis.Cmder, err error) error {
-	if (strings.HasPrefix(cmd.Name(), "eval") || cmd.Name()[0] == 'z') && !redis.HasErrorPrefix(err, "NOSCRIPT") {
-		f(cmd)
+func afterTrip(fn func(first redis.Cmder)) redistest.Around {
+	return func(cmds []redis.Cmder, send func() error) error {
+		err, name := send(), cmds[0].Name()
+		if (strings.HasPrefix(name, "eval") || name[0] == 'z') && !redis.HasErrorPrefix(err, "NOSCRIPT") {
+			fn(cmds[0])
+		}
+		return err
 	}
-	return err
 }
 
 // interrupted returns a client that calls between after each round trip. These count from 1.

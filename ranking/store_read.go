@@ -114,12 +114,8 @@ func (s *store) plainStanding(ctx context.Context, b *board, member string) (Sta
 // plainRows returns the rows from first to last, which count from 0. If members can share a rank,
 // first must be 0.
 func (s *store) plainRows(ctx context.Context, b *board, first, last int) ([]Entry, error) {
-	rows, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) ([]redis.Z, error) {
-		command := [...]any{HighestFirst: "zrevrange", LowestFirst: "zrange"}[s.options.Order]
-		cmd := redis.NewZSliceCmd(ctx, command, b.readKeys[0], first, last, "withscores")
-		err := s.client.Process(ctx, cmd)
-		return cmd.Val(), err
-	})
+	command := [...]any{HighestFirst: "zrevrange", LowestFirst: "zrange"}[s.options.Order]
+	rows, err := rediscall.Do(ctx, s.client, b.key, redis.NewZSliceCmd, command, b.readKeys[0], first, last, "withscores")
 	if err != nil {
 		return nil, err
 	}
@@ -137,11 +133,7 @@ func (s *store) plainRows(ctx context.Context, b *board, first, last int) ([]Ent
 
 // count runs ZCARD or ZCOUNT.
 func (s *store) count(ctx context.Context, command string, b *board, bounds ...any) (int64, error) {
-	return rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (int64, error) {
-		cmd := redis.NewIntCmd(ctx, append([]any{command, b.key}, bounds...)...)
-		err := s.client.Process(ctx, cmd)
-		return cmd.Val(), err
-	})
+	return rediscall.Do(ctx, s.client, b.key, redis.NewIntCmd, append([]any{command, b.key}, bounds...)...)
 }
 
 // rows returns at most limit rows that rows.lua selects. Their ranks can be uncounted.

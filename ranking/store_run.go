@@ -68,7 +68,13 @@ func (s *store) withoutAbsent(ctx context.Context, boards int, keys script.Keys)
 
 // ownCompanion returns the position of the key that the store's rule for ties needs, or that of the board.
 func (s *store) ownCompanion() int {
-	return [...]int{Dense: scoresKey, EarliestFirst: numbersKey}[s.options.Ties]
+	switch s.options.Ties {
+	case Dense:
+		return scoresKey
+	case EarliestFirst:
+		return numbersKey
+	}
+	return 0 // the board itself
 }
 
 // A keyState is what EXISTS tells of a key.

@@ -134,9 +134,7 @@ func (s *store) clear(ctx context.Context, b *board) error {
 		return err
 	}
 	for _, key := range markers {
-		_, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (struct{}, error) {
-			return struct{}{}, s.client.Process(ctx, redis.NewStatusCmd(ctx, "set", key, token, "px", (24*time.Hour).Milliseconds()))
-		})
+		_, err := rediscall.Do(ctx, s.client, b.key, redis.NewStatusCmd, "set", key, token, "px", (24 * time.Hour).Milliseconds())
 		if err != nil && !redis.IsPermissionError(err) {
 			return err
 		}

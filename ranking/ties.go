@@ -28,7 +28,7 @@ func (s *store) ranker(position, rank int) func(member string, score float64) En
 			rank = position
 		}
 		first, last = false, score
-		return Entry{Rank: rank, Member: member, Score: score + 0}
+		return Entry{Rank: rank, Member: member, Score: score + 0} // adding 0 turns -0 into 0
 	}
 }
 

@@ -1,7 +1,6 @@
 package ratelimit_test
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -151,12 +150,12 @@ func TestDenyCacheForgetsWhatIsUnderWay(t *testing.T) {
 		c := client(t, s)
 		l := must(t)(build(c, "x", ratelimit.PerHour(5), &ratelimit.Options{DenyCache: 100}))
 		var during func()
-		c.AddHook(&afterReply{do: func() {
+		c.AddHook(afterReply(func() {
 			if do := during; do != nil {
 				during = nil
 				do()
 			}
-		}})
+		}))
 		for name, give := range map[string]func(ratelimit.Result) error{
 			"reset":  func(ratelimit.Result) error { return l.Reset(ctx, "u") },
 			"refund": func(r ratelimit.Result) error { return r.Refund(ctx) },
@@ -172,22 +171,10 @@ func TestDenyCacheForgetsWhatIsUnderWay(t *testing.T) {
 }
 
 // afterReply does something when a reply has arrived, and before the caller sees it.
-type afterReply struct {
-	do func()
-	redis.Hook
-}
-
-func (h *afterReply) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (h *afterReply) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}
-
-func (h *afterReply) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		err := next(ctx, cmd)
-		h.do()
-		return err
+func afterReply(do func()) redistest.AroundCommand {
+	return func(_ redis.Cmder, send func() error) error {
+		defer do()
+		return send()
 	}
 }
 

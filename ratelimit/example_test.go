@@ -452,3 +452,76 @@ func ExampleOptions_observe() {
 	// api alice: allowed is false, says the deny cache
 	// api bob: allowed is true, says the failure policy
 }
+
+// A call of a language model counts as one request, and as many tokens as it has used.
+func ExampleLimiter_ForN() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+
+	requests, err := ratelimit.NewAnchoredWindow(rdb, "requests", ratelimit.PerHour(60), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	tokens, err := ratelimit.NewAnchoredWindow(rdb, "tokens", ratelimit.PerHour(90_000), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	result, err := ratelimit.AllowAll(ctx, requests.For("acme"), tokens.ForN("acme", 4000)) // an estimate
+	if err == nil && result.Allowed {
+		err = result.SetCost(ctx, 2500) // the actual tokens; it is still one request
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	requestsLeft, err := requests.Peek(ctx, "acme")
+	if err != nil {
+		log.Fatal(err)
+	}
+	tokensLeft, err := tokens.Peek(ctx, "acme")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(requestsLeft.Remaining, "requests and", tokensLeft.Remaining, "tokens are left")
+	// Output: 59 requests and 87500 tokens are left
+}
+
+// The hour begins with a user's first request, whatever the clock shows.
+func ExampleNewAnchoredWindow() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+
+	exports, err := ratelimit.NewAnchoredWindow(rdb, "exports", ratelimit.PerHour(3), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	result, err := exports.Allow(context.Background(), "alice")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%d more exports in the next %v\n", result.Remaining, result.ResetAfter)
+	// Output: 2 more exports in the next 1h0m0s
+}
+
+// All requests share one key. Once it is hot, most of them need no round trip.
+func ExampleOptions_prefetch() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+
+	global, err := ratelimit.NewTokenBucket(rdb, "global", ratelimit.PerSecond(50_000), &ratelimit.Options{
+		Prefetch:  100 * time.Millisecond,
+		DenyCache: 1000,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	var result ratelimit.Result
+	for result.Source != ratelimit.FromPrefetch { // The first calls ask Redis.
+		if result, err = global.Allow(context.Background(), "all"); err != nil {
+			log.Fatal(err)
+		}
+	}
+	fmt.Printf("allowed: %v, source: %v\n", result.Allowed, result.Source)
+	// Output: allowed: true, source: prefetch
+}

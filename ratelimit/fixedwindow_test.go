@@ -211,7 +211,7 @@ func TestFixedWindowResetWhileAnEventIsTakenBack(t *testing.T) {
 	t.Parallel()
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
 		c, during := client(t, s), func() {}
-		c.AddHook(&afterReply{do: func() { during() }})
+		c.AddHook(afterReply(func() { during() }))
 		a := must(t)(algorithms["fixed window"](c, "x", perCentury(2), nil))
 		b := must(t)(algorithms["fixed window"](client(t, s), "x", perCentury(2), nil))
 		key := redistest.ID()

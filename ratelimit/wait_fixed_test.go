@@ -41,7 +41,7 @@ func TestWaitsThatAreCanceledBeforeTheReply(t *testing.T) {
 				c := s.Client(t, neverFull)
 				l := must(t)(tc.build(c, "x", ratelimit.Limit{Events: 1, Per: 5 * time.Second}, nil))
 				take(t, l, "u", 1)
-				c.AddHook(lateReplies{})
+				c.AddHook(lateReplies)
 				var waits []*waitCall
 				for range 8 {
 					waits = append(waits, startWait(l, "u", 1))
@@ -66,21 +66,11 @@ func TestWaitsThatAreCanceledBeforeTheReply(t *testing.T) {
 const replyDelay = 200 * time.Millisecond
 
 // lateReplies is a hook that delays the replies of scripts.
-type lateReplies struct{}
-
-func (lateReplies) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (lateReplies) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}
-
-func (lateReplies) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		if cmd.Name() == "evalsha" {
-			defer time.Sleep(replyDelay)
-		}
-		return next(ctx, cmd)
+var lateReplies redistest.AroundCommand = func(cmd redis.Cmder, send func() error) error {
+	if cmd.Name() == "evalsha" {
+		defer time.Sleep(replyDelay)
 	}
+	return send()
 }
 
 // The survivor's window is too far away for a reservation that could move up.

@@ -30,9 +30,9 @@ func (w *waiter) isPatient() bool {
 	return (w.answered || cause != nil) && lasted < outagePatience && w.left() > outagePause
 }
 
-// outlast returns when Redis replies again, or the waiter's patience ends. It only peeks, because each
+// awaitRecovery returns when Redis replies again, or the waiter's patience ends. It only peeks, because each
 // request whose reply is lost may count the events once more.
-func (w *waiter) outlast(ctx context.Context, cause error) {
+func (w *waiter) awaitRecovery(ctx context.Context, cause error) {
 	w.Failed(cause)
 	w.limiter.log.delayed(ctx, cause)
 	for redisstore.IsOutage(cause) && w.isPatient() && rediscall.Sleep(ctx, outagePause) {

@@ -103,13 +103,9 @@ func (d *db) passes(ctx context.Context) (int, error) {
 		return 1, nil
 	}
 	// A wrapper or an AutoPipeliner may hide a Cluster, of which a scan would see only one master.
-	mode, err := rediscall.Repeat(ctx, d.Client, "", func(ctx context.Context) (any, error) {
-		hello := redis.NewMapStringInterfaceCmd(ctx, "hello")
-		err := d.Process(ctx, hello)
-		return hello.Val()["mode"], err
-	})
+	hello, err := rediscall.Do(ctx, d.Client, "", redis.NewMapStringInterfaceCmd, "hello")
 	switch {
-	case mode == "cluster":
+	case hello["mode"] == "cluster":
 		return 0, errors.New("the client hides the masters of its Cluster: create the Store with the *redis.ClusterClient")
 	case err != nil && !rediscall.IsReply(err):
 		return 0, err

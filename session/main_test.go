@@ -88,37 +88,21 @@ func requireGone(t testing.TB, c redis.Cmdable, id string) {
 }
 
 // onScript is called before each script that a client sends outside a pipeline.
-type onScript func(redis.Cmder)
-
-func (onScript) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (onScript) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}
-
-func (f onScript) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
+func onScript(fn func(redis.Cmder)) redistest.AroundCommand {
+	return func(cmd redis.Cmder, send func() error) error {
 		if strings.HasPrefix(cmd.Name(), "eval") {
-			f(cmd)
+			fn(cmd)
 		}
-		return next(ctx, cmd)
+		return send()
 	}
 }
 
 // lostReply is called after each command that a client sends outside a pipeline. If it returns true,
 // the client gets no reply.
-type lostReply func() bool
-
-func (lostReply) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (lostReply) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}
-
-func (f lostReply) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		err := next(ctx, cmd)
-		if err == nil && f() {
+func lostReply(lose func() bool) redistest.AroundCommand {
+	return func(cmd redis.Cmder, send func() error) error {
+		err := send()
+		if err == nil && lose() {
 			err = io.ErrUnexpectedEOF
 			cmd.SetErr(err)
 		}
@@ -127,17 +111,11 @@ func (f lostReply) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 }
 
 // afterEntry is called after each round trip that begins with a script on the index of user 42.
-type afterEntry func()
-
-func (afterEntry) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (afterEntry) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-
-func (f afterEntry) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, cmds []redis.Cmder) error {
-		err := next(ctx, cmds)
+func afterEntry(fn func()) redistest.Around {
+	return func(cmds []redis.Cmder, send func() error) error {
+		err := send()
 		if cmds[0].Name() == "eval" && cmds[0].Args()[3] == "session:~user:42" {
-			f()
+			fn()
 		}
 		return err
 	}

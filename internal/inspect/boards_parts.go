@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 	"github.com/redispatterns/redispatterns/internal/keyscan"
-	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 
@@ -52,38 +50,19 @@ func (in *Inspector) measureBoards(ctx context.Context, parts []boardfmt.Key, si
 	if len(parts) == 0 {
 		return nil
 	}
-	cmds, err := in.askBoards(ctx, boardPartKey(parts[0]), func(ctx context.Context) (cmds []redis.Cmder) {
-		for _, part := range parts {
-			cmds = append(cmds, redis.NewIntCmd(ctx, "zcard", boardPartKey(part)))
-		}
-		return cmds
-	})
+	cmds := make([]redis.Cmder, len(parts))
+	for i, part := range parts {
+		cmds[i] = redis.NewIntCmd(ctx, "zcard", boardPartKey(part))
+	}
+	if err := in.pipeline(ctx, boardPartKey(parts[0]), cmds...); err != nil {
+		return err
+	}
 	for i, cmd := range cmds {
 		if n := cmd.(*redis.IntCmd).Val(); n > 0 {
 			sizes[parts[i]] = int(n)
 		}
 	}
-	return err
-}
-
-// askBoards sends reads in one round trip. A key of another type reads as an absent one.
-func (in *Inspector) askBoards(ctx context.Context, key string, reads func(context.Context) []redis.Cmder) ([]redis.Cmder, error) {
-	client, err := rediscall.NewClient(in.Client, timeout)
-	if err != nil {
-		return nil, err
-	}
-	return rediscall.Repeat(ctx, client, key, func(ctx context.Context) ([]redis.Cmder, error) {
-		cmds := reads(ctx)
-		if err := client.Pipelined(ctx, cmds...); err != nil && !rediscall.IsReply(err) {
-			return nil, err
-		}
-		for _, cmd := range cmds {
-			if err := cmd.Err(); err != nil && !errors.Is(err, redis.Nil) && !redis.HasErrorPrefix(err, "WRONGTYPE") {
-				return nil, err
-			}
-		}
-		return cmds, nil
-	})
+	return nil
 }
 
 // A namedBoard is the board that an operator asks for.
@@ -143,16 +122,14 @@ func (b namedBoard) own(keys []string) (parts []boardfmt.Key) {
 func (b namedBoard) storedOptions(ctx context.Context, w boardfmt.Window) (ranking.Options, error) {
 	keys := boardfmt.KeysOf(b.prefix, b.key)
 	numbers := keys.Companion(w, boardfmt.Numbers)
-	cmds, err := b.in.askBoards(ctx, b.key, func(ctx context.Context) []redis.Cmder {
-		return []redis.Cmder{redis.NewIntCmd(ctx, "exists", numbers), redis.NewIntCmd(ctx, "exists", keys.Companion(w, boardfmt.Scores))}
-	})
-	switch {
+	hasNumbers, hasScores := redis.NewIntCmd(ctx, "exists", numbers), redis.NewIntCmd(ctx, "exists", keys.Companion(w, boardfmt.Scores))
+	switch err := b.in.pipeline(ctx, b.key, hasNumbers, hasScores); {
 	case err != nil:
 		return ranking.Options{}, err
-	case cmds[0].(*redis.IntCmd).Val() > 0: // first, because a board that was switched from Dense has both
+	case hasNumbers.Val() > 0: // first, because a board that was switched from Dense has both
 		order, err := b.recordedOrder(ctx, numbers)
 		return ranking.Options{Ties: ranking.EarliestFirst, Order: order}, err
-	case cmds[1].(*redis.IntCmd).Val() > 0:
+	case hasScores.Val() > 0:
 		return ranking.Options{Ties: ranking.Dense}, nil
 	}
 	return ranking.Options{}, nil
@@ -162,13 +139,11 @@ func (b namedBoard) storedOptions(ctx context.Context, w boardfmt.Window) (ranki
 // may be wrong, and package ranking then reports a mismatch.
 func (b namedBoard) recordedOrder(ctx context.Context, numbers string) (ranking.Order, error) {
 	text := func(args ...any) (string, error) {
-		cmds, err := b.in.askBoards(ctx, numbers, func(ctx context.Context) []redis.Cmder {
-			return []redis.Cmder{redis.NewStringCmd(ctx, args...)}
-		})
-		if err != nil {
+		cmd := redis.NewStringCmd(ctx, args...)
+		if err := b.in.pipeline(ctx, numbers, cmd); err != nil {
 			return "", err
 		}
-		return cmds[0].(*redis.StringCmd).Val(), nil
+		return cmd.Val(), nil
 	}
 	member, err := text("hrandfield", numbers)
 	if err != nil {

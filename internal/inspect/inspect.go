@@ -23,6 +23,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns/internal/keyscan"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
 // ErrNotFound is wrapped by the error for a user, key, lock, board or member that does not exist.
@@ -43,6 +44,27 @@ type Inspector struct {
 
 	// Progress, if set, is called during a scan with the number of matching keys so far.
 	Progress func(keys int)
+}
+
+// pipeline sends idempotent commands in one round trip; key selects the server whose failures count. A
+// missing key or one of another type is no failure: its command keeps the error, and has the zero value.
+func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmder) error {
+	client, err := rediscall.NewClient(in.Client, timeout)
+	if err != nil {
+		return err
+	}
+	_, err = rediscall.Repeat(ctx, client, key, func(ctx context.Context) (struct{}, error) {
+		if err := client.Pipelined(ctx, cmds...); !rediscall.IsReply(err) {
+			return struct{}{}, err
+		}
+		for _, cmd := range cmds {
+			if err := cmd.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
+				return struct{}{}, err
+			}
+		}
+		return struct{}{}, nil
+	})
+	return err
 }
 
 // scan calls visit with the keys that match a glob pattern, a page at a time. A key can come twice.

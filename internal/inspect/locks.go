@@ -14,7 +14,6 @@ import (
 
 	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 	"github.com/redispatterns/redispatterns/internal/keyscan"
-	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 	"github.com/redispatterns/redispatterns/lock"
 )
@@ -161,7 +160,7 @@ func (in *Inspector) readLocks(ctx context.Context, prefix string, names []strin
 		ttls[i] = redis.NewIntCmd(ctx, "pttl", prefix+name)
 		cmds = append(cmds, values[i], ttls[i])
 	}
-	if err := in.sendLockReads(ctx, cmds); err != nil {
+	if err := in.pipeline(ctx, "", cmds...); err != nil {
 		return nil, err
 	}
 	stored := make([]storedLock, len(names))
@@ -176,7 +175,7 @@ func (in *Inspector) readLocks(ctx context.Context, prefix string, names []strin
 func (in *Inspector) describeLocks(ctx context.Context, stored []storedLock) ([]Lock, error) {
 	clock := redis.NewTimeCmd(ctx, "time")
 	if slices.ContainsFunc(stored, storedLock.isShared) {
-		if err := in.sendLockReads(ctx, []redis.Cmder{clock}); err != nil {
+		if err := in.pipeline(ctx, "", clock); err != nil {
 			return nil, err
 		}
 	}
@@ -195,7 +194,7 @@ func (in *Inspector) describeLocks(ctx context.Context, stored []storedLock) ([]
 			cmds = append(cmds, labels[i])
 		}
 	}
-	if err := in.sendLockReads(ctx, cmds); err != nil {
+	if err := in.pipeline(ctx, "", cmds...); err != nil {
 		return nil, err
 	}
 	locks := make([]Lock, len(stored))
@@ -218,23 +217,4 @@ func (in *Inspector) describeLocks(ctx context.Context, stored []storedLock) ([]
 		locks[i] = l
 	}
 	return locks, nil
-}
-
-// sendLockReads sends reads in one pipeline. A missing key or one of another type is not a failure: its
-// command keeps the error.
-func (in *Inspector) sendLockReads(ctx context.Context, cmds []redis.Cmder) error {
-	client, err := rediscall.NewClient(in.Client, timeout)
-	if err != nil {
-		return err
-	}
-	_, err = rediscall.Repeat(ctx, client, "", func(ctx context.Context) (struct{}, error) {
-		_ = client.Pipelined(ctx, cmds...)
-		for _, cmd := range cmds {
-			if err := cmd.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
-				return struct{}{}, err
-			}
-		}
-		return struct{}{}, nil
-	})
-	return err
 }

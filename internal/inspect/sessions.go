@@ -231,10 +231,6 @@ func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bo
 	if prefix == "" {
 		return result, errEmptySessionPrefix
 	}
-	c, err := rediscall.NewClient(in.Client, timeout)
-	if err != nil {
-		return result, err
-	}
 	isLater, err := in.laterThanNow(ctx)
 	if err != nil {
 		return result, err
@@ -243,7 +239,7 @@ func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bo
 	if !apply {
 		err = in.scan(ctx, pattern, func(keys []string) error {
 			result.noteSpared(prefix, keys)
-			keys, err := earlierSessions(ctx, c, prefix, keys, isLater)
+			keys, err := in.earlierSessions(ctx, prefix, keys, isLater)
 			result.Sessions += len(keys)
 			return err
 		})
@@ -251,18 +247,16 @@ func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bo
 	}
 	err = in.sweep(ctx, pattern, func(keys []string) (bool, error) {
 		result.noteSpared(prefix, keys)
-		keys, err := earlierSessions(ctx, c, prefix, keys, isLater)
+		keys, err := in.earlierSessions(ctx, prefix, keys, isLater)
 		if err != nil || len(keys) == 0 {
 			return false, err
 		}
 		// No ID is ever used again, so each key is still the session that was read, or is gone.
-		_, err = rediscall.Repeat(ctx, c, keys[0], func(ctx context.Context) (struct{}, error) {
-			cmds := make([]redis.Cmder, len(keys))
-			for i, key := range keys {
-				cmds[i] = redis.NewIntCmd(ctx, "del", key)
-			}
-			return struct{}{}, c.Pipelined(ctx, cmds...)
-		})
+		cmds := make([]redis.Cmder, len(keys))
+		for i, key := range keys {
+			cmds[i] = redis.NewIntCmd(ctx, "del", key)
+		}
+		err = in.pipeline(ctx, keys[0], cmds...)
 		if err == nil {
 			result.Sessions += len(keys)
 		}
@@ -288,11 +282,7 @@ func (in *Inspector) laterThanNow(ctx context.Context) (func(created time.Time) 
 		if err != nil {
 			return err
 		}
-		now, err := rediscall.Repeat(ctx, c, "", func(ctx context.Context) (time.Time, error) {
-			cmd := redis.NewTimeCmd(ctx, "time")
-			err := c.Process(ctx, cmd)
-			return cmd.Val(), err
-		})
+		now, err := rediscall.Do(ctx, c, "", redis.NewTimeCmd, "time")
 		mu.Lock()
 		defer mu.Unlock()
 		if now.After(latest) {
@@ -306,7 +296,7 @@ func (in *Inspector) laterThanNow(ctx context.Context) (func(created time.Time) 
 }
 
 // earlierSessions returns those keys that are sessions and did not begin later.
-func earlierSessions(ctx context.Context, c *rediscall.Client, prefix string, keys []string, isLater func(time.Time) bool) ([]string, error) {
+func (in *Inspector) earlierSessions(ctx context.Context, prefix string, keys []string, isLater func(time.Time) bool) ([]string, error) {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		_, ok := sessionfmt.IDOf(key, prefix)
 		return !ok
@@ -314,27 +304,25 @@ func earlierSessions(ctx context.Context, c *rediscall.Client, prefix string, ke
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	return rediscall.Repeat(ctx, c, keys[0], func(ctx context.Context) (found []string, _ error) {
-		cmds := make([]redis.Cmder, len(keys))
-		for i, key := range keys {
-			cmds[i] = redis.NewSliceCmd(ctx, "hmget", key, sessionfmt.FieldVersion, sessionfmt.FieldSecret, sessionfmt.FieldTimes)
+	cmds := make([]redis.Cmder, len(keys))
+	for i, key := range keys {
+		cmds[i] = redis.NewSliceCmd(ctx, "hmget", key, sessionfmt.FieldVersion, sessionfmt.FieldSecret, sessionfmt.FieldTimes)
+	}
+	if err := in.pipeline(ctx, keys[0], cmds...); err != nil {
+		return nil, err
+	}
+	var found []string
+	for i, key := range keys {
+		fields, err := cmds[i].(*redis.SliceCmd).Result()
+		if err != nil || slices.Contains(fields, nil) {
+			continue
 		}
-		_ = c.Pipelined(ctx, cmds...) // each command has its error
-		for i, key := range keys {
-			fields, err := cmds[i].(*redis.SliceCmd).Result()
-			if err != nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
-				return nil, err
-			}
-			if err != nil || slices.Contains(fields, nil) {
-				continue
-			}
-			times, _ := fields[2].(string)
-			if !isLater(sessionfmt.TimesOf(map[string]string{sessionfmt.FieldTimes: times}, 0).Created) {
-				found = append(found, key)
-			}
+		times, _ := fields[2].(string)
+		if !isLater(sessionfmt.TimesOf(map[string]string{sessionfmt.FieldTimes: times}, 0).Created) {
+			found = append(found, key)
 		}
-		return found, nil
-	})
+	}
+	return found, nil
 }
 
 // sessionKey tells usage whether a key belongs to package session, and whether it should have a TTL.

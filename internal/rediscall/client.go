@@ -45,7 +45,7 @@ func NewClient(c topology.Client, timeout time.Duration) (*Client, error) {
 // Server returns a name for the server that has a key. A server that hangs should only affect its own keys.
 func (c *Client) Server(key string) string { return c.servers.Name(key) }
 
-// Repeat runs attempt, and again if it fails for a reason that may pass. The attempt sends commands for
+// Repeat runs attempt, and retries it after a transient error. The attempt sends commands for
 // the given key by Process or Pipelined. It must be harmless to execute them twice.
 func Repeat[T any](ctx context.Context, c *Client, key string, attempt func(context.Context) (T, error)) (T, error) {
 	return call(ctx, c, key, true, attempt)
@@ -57,6 +57,18 @@ func RepeatUnexecuted[T any](
 	ctx context.Context, c *Client, key string, attempt func(context.Context) (T, error),
 ) (T, error) {
 	return call(ctx, c, key, false, attempt)
+}
+
+// Do is Repeat for a single command, which newCmd builds from args. It returns the command's value.
+func Do[V any, C interface {
+	redis.Cmder
+	Val() V
+}](ctx context.Context, c *Client, key string, newCmd func(context.Context, ...any) C, args ...any) (V, error) {
+	return Repeat(ctx, c, key, func(ctx context.Context) (V, error) {
+		cmd := newCmd(ctx, args...)
+		err := c.Process(ctx, cmd)
+		return cmd.Val(), err
+	})
 }
 
 // call runs attempt for as long as the client allows.

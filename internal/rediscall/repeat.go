@@ -51,7 +51,7 @@ func repeat[T any](
 			}
 			return none, unknownError{err}
 		case sent && unsent:
-			err = sentError{err}
+			err = retriedError{err}
 		case !temporary && !unsent:
 			sent = true
 		}

@@ -48,3 +48,19 @@ func (a Around) call(cmds []redis.Cmder, send func() error) error {
 	}
 	return a(cmds, send)
 }
+
+// AroundCommand is like Around, but only for commands outside a pipeline.
+type AroundCommand func(cmd redis.Cmder, send func() error) error
+
+// DialHook implements redis.Hook.
+func (AroundCommand) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+// ProcessHook implements redis.Hook.
+func (a AroundCommand) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return Around(func(cmds []redis.Cmder, send func() error) error { return a(cmds[0], send) }).ProcessHook(next)
+}
+
+// ProcessPipelineHook implements redis.Hook.
+func (AroundCommand) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}

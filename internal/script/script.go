@@ -143,3 +143,13 @@ func run[C redis.Cmder](
 	}
 	return cmd, err
 }
+
+// Words runs the script and splits the string it returns at spaces. That costs both sides less than
+// an array of short values.
+func (s *Script) Words(ctx context.Context, c *rediscall.Client, keys Keys, args ...any) ([]string, error) {
+	cmd, err := run(ctx, c, s, redis.NewStringCmd, keys, args)
+	if err != nil {
+		return nil, err
+	}
+	return strings.Fields(cmd.Val()), nil
+}

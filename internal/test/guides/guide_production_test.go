@@ -1,5 +1,4 @@
-// Package production_test holds the Go code of docs/production.md, and runs it.
-package production_test
+package guides_test
 
 import (
 	"context"
@@ -23,8 +22,6 @@ import (
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 )
-
-func TestMain(m *testing.M) { redistest.Main(m) }
 
 func TestConnectAndCheck(t *testing.T) {
 	t.Setenv("REDIS_URL", redistest.Mini(t).Mini.Addr())
