@@ -59,7 +59,7 @@ func (s *lockSpec) releaseForeign(ctx context.Context, tokens []any) (bool, erro
 	}
 	began := time.Now()
 	held, err := s.releaseByToken(ctx, releaseByTokenNoRetry, tokens)
-	if rediscall.IsUnknown(err) && time.Since(began) < s.locker.callTime/2 {
+	if rediscall.MayHaveExecuted(err) && time.Since(began) < s.locker.callTime/2 {
 		// If the second attempt finds nothing, either the first one worked or the token is wrong.
 		// Then the outcome remains unknown.
 		held, _ = s.releaseByToken(ctx, releaseByTokenScript, tokens)

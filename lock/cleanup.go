@@ -182,7 +182,7 @@ func (l *Locker) sweep(orphans []orphan) {
 		if err == nil || errors.Is(err, redis.ErrClosed) || redis.HasErrorPrefix(err, "WRONGTYPE") {
 			return true
 		}
-		silent[server] = !rediscall.IsReply(err)
+		silent[server] = !rediscall.IsServerError(err)
 		return false
 	})
 	l.mu.Lock()

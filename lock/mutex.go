@@ -44,7 +44,7 @@ func (m *Mutex) ForceUnlock(ctx context.Context) error {
 	if err == nil {
 		err = m.spec.forceUnlock(ctx)
 	}
-	if rediscall.IsUnknown(err) {
+	if rediscall.MayHaveExecuted(err) {
 		err = markedError{err, ErrUnknown}
 	}
 	if err != nil {

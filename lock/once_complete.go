@@ -26,7 +26,7 @@ func (a *acquisition) complete(keep time.Duration, own outcome) (outcome, error)
 		}
 		return first, nil
 	}
-	isOutage := !rediscall.IsFinal(err)
+	isOutage := !rediscall.IsPermanent(err)
 	err = a.spec.failed("complete", err)
 	a.spec.locker.warn(a.ctx, "lock: finished work was not recorded, it may be done again", err)
 	if errors.Is(err, ErrLost) {
@@ -60,7 +60,7 @@ func (a *acquisition) recordDone(keep time.Duration, own outcome) (outcome, erro
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), min(left, minRecordTime))
 		first, err := a.spec.done(ctx, &a.secret, keep, own)
 		cancel()
-		if err == nil || errors.Is(err, ErrLost) || errors.Is(err, redis.ErrClosed) || rediscall.IsFinal(err) {
+		if err == nil || errors.Is(err, ErrLost) || errors.Is(err, redis.ErrClosed) || rediscall.IsPermanent(err) {
 			return first, err
 		}
 		if !errors.Is(err, context.DeadlineExceeded) { // callers would take it for the end of their own context

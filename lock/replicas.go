@@ -24,7 +24,7 @@ func (a *acquisition) replicate() error {
 	if err := a.extend(a.ctx, s.ttl); err != nil { // so that the server has the script
 		return err
 	}
-	confirmed, err := rediscall.Repeat(a.ctx, l.client, s.key(), func(ctx context.Context) (int64, error) {
+	confirmed, err := rediscall.Retry(a.ctx, l.client, s.key(), func(ctx context.Context) (int64, error) {
 		server, err := topology.ServerOf(l.client.Redis)(ctx, s.key())
 		if err != nil {
 			return 0, err

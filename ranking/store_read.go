@@ -81,7 +81,7 @@ func (s *store) plainStanding(ctx context.Context, b *board, member string) (Sta
 		Standing
 		hasNumbers bool
 	}
-	r, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (result, error) {
+	r, err := rediscall.Retry(ctx, s.client, b.key, func(ctx context.Context) (result, error) {
 		command := [...]any{HighestFirst: "zrevrank", LowestFirst: "zrank"}[s.options.Order]
 		key, name := b.readKeys[0], any(member)
 		args := &struct {
@@ -188,7 +188,7 @@ func (s *store) scoresFrom(ctx context.Context, b *board, v *view, bound string)
 		rows    []redis.Z
 		version string
 	}
-	c, err := rediscall.Repeat(ctx, s.client, b.key, func(ctx context.Context) (chunk, error) {
+	c, err := rediscall.Retry(ctx, s.client, b.key, func(ctx context.Context) (chunk, error) {
 		rows := redis.NewZSliceCmd(ctx, command, b.key, bound, worst, "withscores", "limit", 0, maxBatch)
 		version := redis.NewStringCmd(ctx, "get", b.readKeys[versionKey])
 		err := s.pipelined(ctx, rows, version)

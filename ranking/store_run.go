@@ -88,7 +88,7 @@ const (
 
 // probe asks for each key in a command of its own, which Redis answers even while the slot migrates.
 func (s *store) probe(ctx context.Context, keys script.Keys) (map[any]keyState, error) {
-	return rediscall.Repeat(ctx, s.client, s.key, func(ctx context.Context) (map[any]keyState, error) {
+	return rediscall.Retry(ctx, s.client, s.key, func(ctx context.Context) (map[any]keyState, error) {
 		cmds := make([]redis.Cmder, len(keys))
 		for i, key := range keys {
 			cmds[i] = redis.NewIntCmd(ctx, "exists", key)
@@ -114,7 +114,7 @@ func (s *store) probe(ctx context.Context, keys script.Keys) (map[any]keyState, 
 // pipelined sends commands in one round trip. The first must succeed; the others may reply nil or be
 // denied by the ACL.
 func (s *store) pipelined(ctx context.Context, cmds ...redis.Cmder) error {
-	if err := s.client.Pipelined(ctx, cmds...); !rediscall.IsReply(err) || cmds[0].Err() != nil {
+	if err := s.client.Pipelined(ctx, cmds...); !rediscall.IsServerError(err) || cmds[0].Err() != nil {
 		return err
 	}
 	for _, cmd := range cmds {

@@ -107,7 +107,7 @@ func (d *db) passes(ctx context.Context) (int, error) {
 	switch {
 	case hello["mode"] == "cluster":
 		return 0, errors.New("the client hides the masters of its Cluster: create the Store with the *redis.ClusterClient")
-	case err != nil && !rediscall.IsReply(err):
+	case err != nil && !rediscall.IsServerError(err):
 		return 0, err
 	}
 	return 1, nil

@@ -88,7 +88,7 @@ func (d *db) create(ctx context.Context, id string, t sessionfmt.Times, fields [
 // read returns the session with the given ID.
 func (d *db) read(ctx context.Context, id string) (record, error) {
 	key := d.key(id)
-	r, err := rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (record, error) {
+	r, err := rediscall.Retry(ctx, d.Client, key, func(ctx context.Context) (record, error) {
 		left, hash := readCommands(ctx, key)
 		if err := d.Pipelined(ctx, left, hash); err != nil {
 			return record{}, err
@@ -111,7 +111,7 @@ const (
 
 // readAll returns the sessions with the given IDs, except those that do not exist.
 func (d *db) readAll(ctx context.Context, ids []string, policy typePolicy) ([]record, error) {
-	return rediscall.Repeat(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
+	return rediscall.Retry(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
 		cmds := make([]redis.Cmder, 0, 2*len(ids))
 		for _, id := range ids {
 			left, hash := readCommands(ctx, d.key(id))
@@ -178,11 +178,11 @@ func renewalStep[V any](
 ) (V, error) {
 	type result struct {
 		value V
-		err   error // as a value, because Repeat would repeat after an error
+		err   error // as a value, because Retry would try again after an error
 	}
 	c, _ := d.renewing.LoadOrStore(d.Server(key), make(chan struct{}, parallelRenewals))
 	renewing := c.(chan struct{})
-	r, err := rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (result, error) {
+	r, err := rediscall.Retry(ctx, d.Client, key, func(ctx context.Context) (result, error) {
 		select {
 		case renewing <- struct{}{}:
 			defer func() { <-renewing }()
@@ -224,7 +224,7 @@ func (d *db) rotate(
 func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (written, error) {
 	began, keys, conflict := time.Now(), script.Keys{d.key(id)}, ErrConflict
 	reply, err := s.NoRetry().Ints(ctx, d.Client, 2, keys, args...)
-	if rediscall.IsUnknown(err) {
+	if rediscall.MayHaveExecuted(err) {
 		conflict = fmt.Errorf("%w: %w", ErrNoReply, err)
 		ctx, cancel := context.WithDeadline(ctx, began.Add(d.timeout))
 		defer cancel()

@@ -47,7 +47,7 @@ func parseCutoffs(cmd *redis.SliceCmd) (c cutoffs) {
 func (c cutoffs) next(now int64) int64 { return max(now, c.all+1) }
 
 func (d *db) cutoffs(ctx context.Context, user, id string) (cutoffs, error) {
-	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (cutoffs, error) {
+	return rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (cutoffs, error) {
 		cmd := d.cutoffsCommand(ctx, user, id)
 		err := d.Process(ctx, cmd)
 		return parseCutoffs(cmd), err
@@ -68,7 +68,7 @@ func (e entry) stamp() int64 { return e.cutoffs.next(e.now) }
 
 // enter adds a session to a user's index.
 func (d *db) enter(ctx context.Context, user string, r record) (entry, error) {
-	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (entry, error) {
+	return rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (entry, error) {
 		return d.sendEntry(ctx, user, r, d.limited)
 	})
 }
@@ -114,7 +114,7 @@ func (d *db) sendEntry(ctx context.Context, user string, r record, countAll bool
 
 // leave removes sessions that have ended from a user's index.
 func (d *db) leave(ctx context.Context, user string, ids ...string) error {
-	_, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
+	_, err := rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
 		from := func(key string) redis.Cmder { return redis.NewIntCmd(ctx, appendStrings([]any{"zrem", key}, ids)...) }
 		return struct{}{}, d.withFormat1Index(ctx, from(d.format1IndexKey(user)), from(d.indexKey(user)))
 	})
@@ -123,7 +123,7 @@ func (d *db) leave(ctx context.Context, user string, ids ...string) error {
 
 // entries returns the IDs in a user's index. Some of their sessions may have ended.
 func (d *db) entries(ctx context.Context, user string) ([]string, error) {
-	return rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
+	return rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
 		return d.readIndexes(ctx, user)
 	})
 }
@@ -134,7 +134,7 @@ func (d *db) entriesAndCutoff(ctx context.Context, user string) (ids []string, c
 		ids    []string
 		cutoff int64
 	}
-	r, err := rediscall.Repeat(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (reply, error) {
+	r, err := rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (reply, error) {
 		now, revoked := eval(ctx, nowSource, d.indexKey(user)), d.cutoffsCommand(ctx, user, sessionfmt.FieldAll)
 		ids, err := d.readIndexes(ctx, user, now, revoked)
 		return reply{ids, parseCutoffs(revoked).next(now.Val())}, err
@@ -164,7 +164,7 @@ func (d *db) end(ctx context.Context, user string, targets []target, rev *revoca
 		key = d.key(targets[0].id)
 	}
 	executed := make([]bool, len(targets)) // an attempt may have ended the target, so a later one finds nothing
-	return rediscall.Repeat(ctx, d.Client, key, func(ctx context.Context) (result endResult, err error) {
+	return rediscall.Retry(ctx, d.Client, key, func(ctx context.Context) (result endResult, err error) {
 		cmds := make([]redis.Cmder, len(targets), len(targets)+1)
 		for i, t := range targets {
 			cmds[i] = eval(ctx, endSource, d.key(t.id), t.tag, rediscall.Secret(user))
@@ -180,7 +180,7 @@ func (d *db) end(ctx context.Context, user string, targets []target, rev *revoca
 		for i, t := range targets {
 			switch n, err := cmds[i].(*redis.IntCmd).Result(); {
 			case err != nil:
-				executed[i] = executed[i] || (!rediscall.IsReply(err) && !rediscall.IsUnsent(err))
+				executed[i] = executed[i] || (!rediscall.IsServerError(err) && !rediscall.IsUnsent(err))
 			case n < 0:
 				result.spared = append(result.spared, t.id)
 			case n > 0 || executed[i]:

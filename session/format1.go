@@ -23,7 +23,7 @@ func (r record) format1Fields() []string {
 
 // format1Now returns the time of the server that has a session. In format 2 it follows from the TTL.
 func (d *db) format1Now(ctx context.Context, id string) (time.Time, error) {
-	return rediscall.Repeat(ctx, d.Client, d.key(id), func(ctx context.Context) (time.Time, error) {
+	return rediscall.Retry(ctx, d.Client, d.key(id), func(ctx context.Context) (time.Time, error) {
 		now := eval(ctx, nowSource, d.key(id))
 		err := d.Process(ctx, now)
 		return time.UnixMicro(now.Val()), err

@@ -74,7 +74,7 @@ func (s *Store[T]) updateAll(ctx context.Context, user string, fn func(*T) error
 			continue
 		}
 		failed = errors.Join(failed, &prefixedError{strconv.Quote(s.db.key(id)), err})
-		if stopped != nil || (!rediscall.IsReply(err) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrTooLarge)) {
+		if stopped != nil || (!rediscall.IsServerError(err) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrTooLarge)) {
 			break // if Redis does not reply, the other sessions would take as long
 		}
 	}

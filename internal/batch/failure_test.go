@@ -39,7 +39,7 @@ func TestEachCallEndsAtItsOwnDeadline(t *testing.T) {
 				return
 			}
 			assert.ErrorIs(t, err, context.DeadlineExceeded)
-			assert.True(t, rediscall.IsUnknown(err), "%v", err)
+			assert.True(t, rediscall.MayHaveExecuted(err), "%v", err)
 		})
 		redistest.Sleep(w.latency)
 	})
@@ -124,7 +124,7 @@ func TestBrokenConnectionRepeatsNoWrite(t *testing.T) {
 	crowd(func(i int) {
 		sum, err := s.add(ctx, key(i), 1)
 		if err != nil {
-			assert.True(t, rediscall.IsUnknown(err), "%v", err)
+			assert.True(t, rediscall.MayHaveExecuted(err), "%v", err)
 			unknown.Add(1)
 			return
 		}

@@ -58,7 +58,7 @@ func batched(t *testing.T, c redispatterns.Client) sender {
 
 // add is a write that must not be executed twice.
 func (s sender) add(ctx context.Context, key string, n int) (int64, error) {
-	return rediscall.RepeatUnexecuted(ctx, s.Client, key, func(ctx context.Context) (int64, error) {
+	return rediscall.RetryIfNotExecuted(ctx, s.Client, key, func(ctx context.Context) (int64, error) {
 		cmd := redis.NewIntCmd(ctx, "incrby", key, n)
 		err := s.Process(ctx, cmd)
 		return cmd.Val(), err
@@ -67,7 +67,7 @@ func (s sender) add(ctx context.Context, key string, n int) (int64, error) {
 
 // read is a short pipeline, like the one that loads a session.
 func (s sender) read(ctx context.Context, key string) (string, error) {
-	return rediscall.Repeat(ctx, s.Client, key, func(ctx context.Context) (string, error) {
+	return rediscall.Retry(ctx, s.Client, key, func(ctx context.Context) (string, error) {
 		get := redis.NewStringCmd(ctx, "get", key)
 		err := s.Pipelined(ctx, redis.NewIntCmd(ctx, "pttl", key), get)
 		return get.Val(), err

@@ -78,5 +78,5 @@ func (r *router) enableServer(ctx context.Context, cmds ...redis.Cmder) (topolog
 }
 
 func isRefused(cmd redis.Cmder) bool {
-	return rediscall.IsReply(cmd.Err()) && !errors.Is(cmd.Err(), redis.Nil)
+	return rediscall.IsServerError(cmd.Err()) && !errors.Is(cmd.Err(), redis.Nil)
 }

@@ -23,7 +23,7 @@ type inspection struct {
 }
 
 func (in *inspection) run(ctx context.Context) ([]Finding, error) {
-	identity, err := rediscall.Repeat(ctx, in.calls, "", func(ctx context.Context) (topology.Identity, error) {
+	identity, err := rediscall.Retry(ctx, in.calls, "", func(ctx context.Context) (topology.Identity, error) {
 		return topology.Identify(ctx, in.server)
 	})
 	if err != nil {
@@ -59,13 +59,13 @@ func (in *inspection) ask(ctx context.Context, args ...any) (fields map[string]s
 	}
 	type answer struct {
 		fields  map[string]string
-		refusal error // is no error for Repeat, which would wait for NOREPLICAS or MOVED to pass
+		refusal error // is no error for Retry, which would wait for NOREPLICAS or MOVED to pass
 	}
 	var a answer
-	a, in.err = rediscall.Repeat(ctx, in.calls, "", func(ctx context.Context) (answer, error) {
+	a, in.err = rediscall.Retry(ctx, in.calls, "", func(ctx context.Context) (answer, error) {
 		fields, err := topology.Fields(ctx, in.server, args...)
 		unavailable := redis.IsLoadingError(err) || redis.HasErrorPrefix(err, "BUSY")
-		if rediscall.IsReply(err) && !unavailable {
+		if rediscall.IsServerError(err) && !unavailable {
 			return answer{refusal: err}, nil
 		}
 		return answer{fields: fields}, err

@@ -79,7 +79,7 @@ func (w *roleWatch) around(ctx context.Context, call func() error) error {
 	if !w.isDue(start, calls) || ctx.Value(asking{}) != nil {
 		return err
 	}
-	if err != nil && !rediscall.IsReply(err) {
+	if err != nil && !rediscall.IsServerError(err) {
 		return err // The call has left no connection to ask.
 	}
 	took := time.Since(w.began) - start

@@ -19,7 +19,7 @@ const checkTLS = "whether the server expects TLS (rediss://) or not (redis://)"
 
 // explain returns the error of Open for a failed connection. The context is the caller's.
 func (t target) explain(ctx context.Context, err error) error {
-	if !t.maybeReversed || rediscall.IsReply(err) { // A server that replies has a real name.
+	if !t.maybeReversed || rediscall.IsServerError(err) { // A server that replies has a real name.
 		return fmt.Errorf("connect to %s: %w", t.address(), t.diagnose(ctx, err))
 	}
 	if ended := rediscall.ContextErr(ctx); ended != nil {

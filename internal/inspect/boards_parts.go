@@ -99,7 +99,7 @@ func (b namedBoard) checkPrefix(keys []string) error {
 		}
 		part, _ := boardfmt.Parse(key, longer)
 		companion := func(role string) string { return boardfmt.KeysOf(longer, b.key).Companion(boardfmt.Window{}, role) }
-		if (part.Board == b.key && part.Window.Kind != "") || key == companion(boardfmt.Scores) || key == companion(boardfmt.Numbers) {
+		if (part.Board == b.key && part.Window.Kind != "") || key == companion(boardfmt.Scores) || key == companion(boardfmt.TiePrefixes) {
 			return fmt.Errorf("this is the board %q with the prefix %q: pass these", name, longer)
 		}
 	}
@@ -121,7 +121,7 @@ func (b namedBoard) own(keys []string) (parts []boardfmt.Key) {
 // storedOptions returns what the companions of a window reveal: Dense, or EarliestFirst and its order.
 func (b namedBoard) storedOptions(ctx context.Context, w boardfmt.Window) (ranking.Options, error) {
 	keys := boardfmt.KeysOf(b.prefix, b.key)
-	numbers := keys.Companion(w, boardfmt.Numbers)
+	numbers := keys.Companion(w, boardfmt.TiePrefixes)
 	hasNumbers, hasScores := redis.NewIntCmd(ctx, "exists", numbers), redis.NewIntCmd(ctx, "exists", keys.Companion(w, boardfmt.Scores))
 	switch err := b.in.pipeline(ctx, b.key, hasNumbers, hasScores); {
 	case err != nil:

@@ -53,8 +53,8 @@ func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmd
 	if err != nil {
 		return err
 	}
-	_, err = rediscall.Repeat(ctx, client, key, func(ctx context.Context) (struct{}, error) {
-		if err := client.Pipelined(ctx, cmds...); !rediscall.IsReply(err) {
+	_, err = rediscall.Retry(ctx, client, key, func(ctx context.Context) (struct{}, error) {
+		if err := client.Pipelined(ctx, cmds...); !rediscall.IsServerError(err) {
 			return struct{}{}, err
 		}
 		for _, cmd := range cmds {

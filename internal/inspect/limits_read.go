@@ -73,7 +73,7 @@ func (r *limitReader) isLaterWindow(key string) bool {
 
 // send sends commands for one key, which may be repeated.
 func (r *limitReader) send(ctx context.Context, key string, cmds ...redis.Cmder) error {
-	_, err := rediscall.Repeat(ctx, r.client, key, func(ctx context.Context) (struct{}, error) {
+	_, err := rediscall.Retry(ctx, r.client, key, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, r.client.Pipelined(ctx, cmds...)
 	})
 	return err

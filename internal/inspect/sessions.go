@@ -83,7 +83,7 @@ func (in *Inspector) sessionsOf(ctx context.Context, prefix, user string, withDa
 		return found, err
 	}
 	for some := range slices.Chunk(slices.Collect(maps.Keys(ids)), sessionsPerRead) {
-		read, err := rediscall.Repeat(ctx, c, prefix+some[0], func(ctx context.Context) ([]Session, error) {
+		read, err := rediscall.Retry(ctx, c, prefix+some[0], func(ctx context.Context) ([]Session, error) {
 			return readSessions(ctx, c, prefix, user, some, withData)
 		})
 		if err != nil {
@@ -99,7 +99,7 @@ func (in *Inspector) sessionsOf(ctx context.Context, prefix, user string, withDa
 // an entry whenever a renewal moves another one to the end.
 func addIndexedIDs(ctx context.Context, c *rediscall.Client, index string, ids map[string]bool) error {
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-		page, err := rediscall.Repeat(ctx, c, index, func(ctx context.Context) (*redis.ScanCmd, error) {
+		page, err := rediscall.Retry(ctx, c, index, func(ctx context.Context) (*redis.ScanCmd, error) {
 			cmd := redis.NewScanCmd(ctx, nil, "zscan", index, cursor, "count", keyscan.Count)
 			return cmd, c.Process(ctx, cmd)
 		})

@@ -81,7 +81,7 @@ func (in *Inspector) Usage(ctx context.Context, prefix, namespace string) (Usage
 	}
 	t := newUsageTally(prefix, namespace)
 	err = in.scan(ctx, keyscan.Escape(prefix)+"*", func(keys []string) error {
-		page, err := rediscall.Repeat(ctx, client, keys[0], func(ctx context.Context) ([]measuredKey, error) {
+		page, err := rediscall.Retry(ctx, client, keys[0], func(ctx context.Context) ([]measuredKey, error) {
 			return t.measure(ctx, client, keys)
 		})
 		for _, k := range page {

@@ -93,12 +93,12 @@ type page struct {
 
 func (s *scan) next(ctx context.Context) ([]string, error) {
 	cursor := s.cursor
-	p, err := rediscall.Repeat(ctx, s.server, "", func(ctx context.Context) (page, error) {
+	p, err := rediscall.Retry(ctx, s.server, "", func(ctx context.Context) (page, error) {
 		// A pipeline uses one connection, so INFO describes the process that answers the SCAN.
 		keys := redis.NewScanCmd(ctx, nil, "scan", cursor, "match", s.pattern, "count", Count)
 		info := redis.NewStringCmd(ctx, "info", "server", "replication")
 		err := s.server.Pipelined(ctx, keys, info)
-		if keys.Err() == nil && rediscall.IsReply(info.Err()) {
+		if keys.Err() == nil && rediscall.IsServerError(info.Err()) {
 			err = nil // an ACL or a proxy that refuses INFO costs the safeguard, not the scan
 		}
 		p := page{process: processOf(info.Val())}

@@ -45,26 +45,26 @@ func NewClient(c topology.Client, timeout time.Duration) (*Client, error) {
 // Server returns a name for the server that has a key. A server that hangs should only affect its own keys.
 func (c *Client) Server(key string) string { return c.servers.Name(key) }
 
-// Repeat runs attempt, and retries it after a transient error. The attempt sends commands for
+// Retry runs attempt, and retries it after a transient error. The attempt sends commands for
 // the given key by Process or Pipelined. It must be harmless to execute them twice.
-func Repeat[T any](ctx context.Context, c *Client, key string, attempt func(context.Context) (T, error)) (T, error) {
+func Retry[T any](ctx context.Context, c *Client, key string, attempt func(context.Context) (T, error)) (T, error) {
 	return call(ctx, c, key, true, attempt)
 }
 
-// RepeatUnexecuted is like Repeat, but runs attempt again only if Redis has surely not executed it. If
-// that is uncertain, IsUnknown reports true for the error.
-func RepeatUnexecuted[T any](
+// RetryIfNotExecuted is like Retry, but runs attempt again only if Redis has surely not executed it. If
+// that is uncertain, MayHaveExecuted reports true for the error.
+func RetryIfNotExecuted[T any](
 	ctx context.Context, c *Client, key string, attempt func(context.Context) (T, error),
 ) (T, error) {
 	return call(ctx, c, key, false, attempt)
 }
 
-// Do is Repeat for a single command, which newCmd builds from args. It returns the command's value.
+// Do is Retry for a single command, which newCmd builds from args. It returns the command's value.
 func Do[V any, C interface {
 	redis.Cmder
 	Val() V
 }](ctx context.Context, c *Client, key string, newCmd func(context.Context, ...any) C, args ...any) (V, error) {
-	return Repeat(ctx, c, key, func(ctx context.Context) (V, error) {
+	return Retry(ctx, c, key, func(ctx context.Context) (V, error) {
 		cmd := newCmd(ctx, args...)
 		err := c.Process(ctx, cmd)
 		return cmd.Val(), err
@@ -100,7 +100,7 @@ func (c *Client) suspectFailover(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, redis.ErrClosed) {
 		return
 	}
-	if !IsReply(err) || redis.IsClusterDownError(err) {
+	if !IsServerError(err) || redis.IsClusterDownError(err) {
 		topology.Reload(c.Redis)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Process sends a command, and returns its error. It is for use in Repeat and RepeatUnexecuted.
+// Process sends a command, and returns its error. It is for use in Retry and RetryIfNotExecuted.
 // A nil reply is redis.Nil itself, even if a hook has wrapped it, and no other error matches redis.Nil.
 func (c *Client) Process(ctx context.Context, cmd redis.Cmder) error {
 	err := c.Redis.Process(ctx, noRetry{cmd})
@@ -43,7 +43,7 @@ func (c *Client) Pipelined(ctx context.Context, cmds ...redis.Cmder) error {
 			continue
 		}
 		err := c.translate(cmd.Err())
-		if first == nil || (IsReply(first) && !IsReply(err)) {
+		if first == nil || (IsServerError(first) && !IsServerError(err)) {
 			first = err
 		}
 		if errors.Is(err, context.DeadlineExceeded) && !callerEnded(ctx) {

@@ -27,7 +27,7 @@ func TestPipelined(t *testing.T) {
 			err := c.Pipelined(ctx, a, b)
 			return a.Val() + b.Val(), err
 		}
-		_, err := rediscall.RepeatUnexecuted(ctx, c, key, sum)
+		_, err := rediscall.RetryIfNotExecuted(ctx, c, key, sum)
 		if redis.HasErrorPrefix(err, "NOSCRIPT") { // the first test to use the script
 			_, err = count.Int(ctx, c, script.Keys{key})
 		}
@@ -35,11 +35,11 @@ func TestPipelined(t *testing.T) {
 		require.NoError(t, s.Client(t).Del(ctx, key).Err())
 
 		p.DropReplies(1, "incr")
-		_, err = rediscall.RepeatUnexecuted(ctx, c, key, sum)
-		require.True(t, rediscall.IsUnknown(err), "%v", err)
+		_, err = rediscall.RetryIfNotExecuted(ctx, c, key, sum)
+		require.True(t, rediscall.MayHaveExecuted(err), "%v", err)
 		p.DropReplies(1, "incr")
 		n = 0
-		got, err := rediscall.Repeat(ctx, c, key, sum)
+		got, err := rediscall.Retry(ctx, c, key, sum)
 		require.NoError(t, err)
 		require.Equal(t, 2, n)
 		require.EqualValues(t, 5+6, got)

@@ -80,7 +80,7 @@ var errBusy = unsentError{errors.New("too many calls are waiting for Redis, whic
 // explain returns err with the reason why the call ended early, if it did. If only the time limit of c is over, the
 // error does not match context.DeadlineExceeded: callers would take that for the end of their own context.
 func (c *Client) explain(ctx context.Context, err error) error {
-	if IsReply(err) {
+	if IsServerError(err) {
 		return err
 	}
 	switch ended := ContextErr(ctx); {

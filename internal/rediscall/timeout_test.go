@@ -80,7 +80,7 @@ func TestUnfinishedCallsAreLimited(t *testing.T) {
 		_, err = count.NoRetry().Int(ctx, c, script.Keys{"a"})
 		require.ErrorContains(t, err, "too many calls are waiting")
 		require.True(t, rediscall.IsUnsent(err))
-		require.False(t, rediscall.IsUnknown(err))
+		require.False(t, rediscall.MayHaveExecuted(err))
 		require.EqualValues(t, 100, h.running.Load())
 		other := "b"
 		for c.Server(other) == c.Server("a") {
@@ -106,7 +106,7 @@ func TestEndedContextSendsNothing(t *testing.T) {
 	for _, sc := range []*script.Script{count, count.NoRetry()} {
 		_, err := sc.Int(ctx, c, script.Keys{"k"})
 		require.ErrorIs(t, err, context.Canceled)
-		require.False(t, rediscall.IsUnknown(err))
+		require.False(t, rediscall.MayHaveExecuted(err))
 	}
 	require.Zero(t, n.Trips())
 }
@@ -171,7 +171,7 @@ func TestTimeoutOfACommandInAPipeline(t *testing.T) {
 	require.NoError(t, err)
 	cmd := redis.NewIntCmd(t.Context(), "zcard", "k")
 	redistest.Eventually(t, func() bool {
-		_, _ = rediscall.Repeat(t.Context(), c, "k", func(ctx context.Context) (bool, error) { return true, c.Pipelined(ctx, cmd) })
+		_, _ = rediscall.Retry(t.Context(), c, "k", func(ctx context.Context) (bool, error) { return true, c.Pipelined(ctx, cmd) })
 		return cmd.Err() != nil
 	}, "the command is sent")
 	require.NotErrorIs(t, cmd.Err(), context.DeadlineExceeded)

@@ -37,7 +37,7 @@ func (c *Client) translate(err error) error {
 		before, _, _ := strings.Cut(err.Error(), quotedArguments)
 		return rewordedError{before, err}
 	case isProxyFailure(text):
-		return fmt.Errorf("no reply from Redis behind the proxy: %v", err) // not %w: IsReply must be false
+		return fmt.Errorf("no reply from Redis behind the proxy: %v", err) // not %w: IsServerError must be false
 	case strings.HasPrefix(text, "MOVED ") && !topology.IsCluster(c.Redis):
 		return fmt.Errorf("%w (the server is a Cluster node: use redispatterns.Connect or redis.NewClusterClient)", err)
 	case isFromRedis6(text):

@@ -39,8 +39,8 @@ func TestErrorReplies(t *testing.T) {
 			_, err := count.NoRetry().Int(t.Context(), client(t, rdb), script.Keys{"k"})
 			require.ErrorContains(t, err, tt.says)
 			require.NotContains(t, err.Error(), "hunter2")
-			require.Equal(t, tt.unknown, rediscall.IsUnknown(err), tt.reply)
-			require.Equal(t, !tt.unknown, rediscall.IsReply(err), tt.reply)
+			require.Equal(t, tt.unknown, rediscall.MayHaveExecuted(err), tt.reply)
+			require.Equal(t, !tt.unknown, rediscall.IsServerError(err), tt.reply)
 			require.Less(t, time.Since(began), 500*time.Millisecond, tt.reply)
 		})
 	}

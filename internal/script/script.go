@@ -32,7 +32,7 @@ func New(parts ...string) *Script {
 }
 
 // NoRetry returns a copy of s that is not repeated if it may have been executed. In that case
-// rediscall.IsUnknown reports true for the error.
+// rediscall.MayHaveExecuted reports true for the error.
 func (s *Script) NoRetry() *Script {
 	once := *s
 	once.repeatable = false
@@ -134,9 +134,9 @@ func run[C redis.Cmder](
 	var cmd C
 	var err error
 	if s.repeatable {
-		cmd, err = rediscall.Repeat(ctx, c, key, attempt)
+		cmd, err = rediscall.Retry(ctx, c, key, attempt)
 	} else {
-		cmd, err = rediscall.RepeatUnexecuted(ctx, c, key, attempt)
+		cmd, err = rediscall.RetryIfNotExecuted(ctx, c, key, attempt)
 	}
 	if err == nil && noWait {
 		err = cmd.Err()

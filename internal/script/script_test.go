@@ -109,7 +109,7 @@ func TestNoWait(t *testing.T) {
 			if tt.refused {
 				_, err := tt.script.Int(ctx, c, keys)
 				require.True(t, redis.IsTryAgainError(err), "%v", err)
-				require.False(t, rediscall.IsUnknown(err))
+				require.False(t, rediscall.MayHaveExecuted(err))
 			}
 			calls, err := tt.script.Int(ctx, c, keys)
 			require.NoError(t, err)

@@ -65,7 +65,7 @@ func (b *Leaderboard) claim(ctx context.Context) error {
 }
 
 func (b *Leaderboard) readMarker(ctx context.Context) (layout, error) {
-	return rediscall.Repeat(ctx, b.client, b.marker, func(ctx context.Context) (layout, error) {
+	return rediscall.Retry(ctx, b.client, b.marker, func(ctx context.Context) (layout, error) {
 		cmd := redis.NewStringCmd(ctx, "get", b.marker)
 		err := b.client.Process(ctx, cmd)
 		if errors.Is(err, redis.Nil) {

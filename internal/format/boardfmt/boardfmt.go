@@ -27,11 +27,11 @@ const DefaultPrefix = "ranking:"
 
 // These roles of companions reveal the rule for ties.
 const (
-	Scores  = "scores"  // of Dense
-	Numbers = "numbers" // of EarliestFirst
+	Scores      = "scores"  // of Dense
+	TiePrefixes = "numbers" // of EarliestFirst
 )
 
-// Each value in Numbers begins with the mark of the order that has written it. Package ranking shows
+// Each value in TiePrefixes begins with the mark of the order that has written it. Package ranking shows
 // a whole number in lua/include/change.lua.
 const (
 	HighestFirstMark = 0x00

@@ -29,7 +29,7 @@ var (
 	shardPart = regexp.MustCompile(`^~shard:(\d{1,4}):\{\d+\}:`)
 
 	// permanentRoles can live as long as their board. A draft has no TTL if the ACL denies PERSIST.
-	permanentRoles = []string{Scores, Numbers, "draft", "shards", "union"}
+	permanentRoles = []string{Scores, TiePrefixes, "draft", "shards", "union"}
 
 	expiringRoles = []string{
 		"drafted", "epoch", "firstonce", "once", "removals", "staged", "upgrade", "upgradenumbers", "version", "windows", "windowsonce",

@@ -193,7 +193,7 @@ func isNetwork(err error) bool {
 		}
 	}
 	var timeout net.Error
-	return rediscall.IsUnknown(err) || rediscall.IsUnsent(err) ||
+	return rediscall.MayHaveExecuted(err) || rediscall.IsUnsent(err) ||
 		errors.As(err, &timeout) && timeout.Timeout() || redis.IsReadOnlyError(err) || redis.IsLoadingError(err) ||
 		redis.IsMasterDownError(err) || redis.HasErrorPrefix(err, "UNBLOCKED")
 }

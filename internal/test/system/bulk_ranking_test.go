@@ -86,7 +86,7 @@ func TestMergeAcrossTakeover(t *testing.T) {
 			require.True(t, hasTakenOver)
 			if err != nil { // the client may need too long to find the new master
 				t.Log(err)
-				require.False(t, rediscall.IsFinal(err), "%v", err)
+				require.False(t, rediscall.IsPermanent(err), "%v", err)
 				redistest.Eventually(t, func() bool { return target.Merge(ctx, ranking.Sum, source) == nil }, "a merge")
 			}
 			require.Equal(t, members, redistest.Must[int](t)(target.Count(ctx)))

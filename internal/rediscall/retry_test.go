@@ -37,12 +37,12 @@ func TestLostReply(t *testing.T) {
 				require.NoError(t, err)
 				p.DropReplies(1, "evalsha")
 				_, err = count.NoRetry().Int(ctx, c, script.Keys{key})
-				require.True(t, rediscall.IsUnknown(err), "%v", err)
+				require.True(t, rediscall.MayHaveExecuted(err), "%v", err)
 				require.Equal(t, 2, counted())
 
 				p.CloseAfter(1, "evalsha")
 				_, err = count.NoRetry().Int(ctx, c, script.Keys{key})
-				require.True(t, rediscall.IsUnknown(err), "%v", err)
+				require.True(t, rediscall.MayHaveExecuted(err), "%v", err)
 				require.Equal(t, 3, counted())
 
 				p.DropReplies(1, "evalsha")
@@ -74,7 +74,7 @@ func TestErrorOfDialing(t *testing.T) {
 				_, err = sc.Int(context.Background(), client, script.Keys{"k"})
 				require.ErrorContains(t, err, c.cause.Error())
 				require.True(t, rediscall.IsUnsent(err), "%v", err)
-				require.False(t, rediscall.IsUnknown(err), "%v", err)
+				require.False(t, rediscall.MayHaveExecuted(err), "%v", err)
 			}
 		})
 	}
@@ -120,7 +120,7 @@ func TestNoRetryRepeatsWhatWasNotExecuted(t *testing.T) {
 			began := time.Now()
 			_, err = count.NoRetry().Int(ctx, client(t, c), key)
 			require.ErrorIs(t, err, again)
-			require.False(t, rediscall.IsUnknown(err))
+			require.False(t, rediscall.MayHaveExecuted(err))
 			if again == moving { // which takes longer
 				require.InDelta(t, 3, time.Since(began).Seconds(), 0.2)
 			} else {
@@ -140,7 +140,7 @@ func TestNoRetryRepeatsWhatWasNotExecuted(t *testing.T) {
 		_, err := count.NoRetry().Int(context.Background(), client(t, c), script.Keys{"k"})
 		require.NotErrorIs(t, err, context.DeadlineExceeded, "the caller's context has not ended")
 		require.ErrorIs(t, err, final)
-		require.True(t, rediscall.IsUnknown(err), "%v", final)
+		require.True(t, rediscall.MayHaveExecuted(err), "%v", final)
 		require.EqualValues(t, 1, c.sent.Load())
 	}
 }
@@ -153,7 +153,7 @@ func TestNoConnectionAfterLostReply(t *testing.T) {
 		_, err := count.Int(context.Background(), client(t, c), script.Keys{"k"})
 		require.ErrorIs(t, err, refused)
 		require.False(t, rediscall.IsUnsent(err))
-		require.False(t, rediscall.IsUnknown(err), "it can be repeated")
+		require.False(t, rediscall.MayHaveExecuted(err), "it can be repeated")
 	})
 }
 
@@ -201,7 +201,7 @@ func TestPoolOfDeadConnections(t *testing.T) {
 
 		killPool()
 		_, err = count.NoRetry().Int(ctx, c, key)
-		require.True(t, rediscall.IsUnknown(err), "%v", err)
+		require.True(t, rediscall.MayHaveExecuted(err), "%v", err)
 		n, err := count.NoRetry().Int(ctx, c, key)
 		require.NoError(t, err, "only one call fails")
 		require.EqualValues(t, 2, n)

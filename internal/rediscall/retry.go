@@ -41,7 +41,7 @@ func repeat[T any](
 		}
 		temporary, unsent := isTemporary(err), IsUnsent(err)
 		switch {
-		case IsReply(err) && !temporary:
+		case IsServerError(err) && !temporary:
 			return value, err
 		case isContextError(err):
 			return none, cmp.Or(cause, error(unsentError{err}))
