@@ -66,12 +66,12 @@ func (w *waiter) hasWindows(source Source) bool {
 // The first waiter of each window looks once a second, and the others follow when it has moved.
 func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, time.Time) {
 	req, per := w.req, w.req.Limits[0].Per
-	for time.Until(due) > max(per, meter.ShortReach) {
-		w.nap(ctx, meter.ShortReach)
+	for time.Until(due) > max(per, meter.ReserveAhead) {
+		w.nap(ctx, meter.ReserveAhead)
 		if ctx.Err() != nil {
 			break
 		}
-		req.Rough, req.NotBefore, req.MaxWait = true, w.Previous(), max(time.Until(due)-per/2, 0)
+		req.ApproximateRetry, req.NotBefore, req.MaxWait = true, w.Previous(), max(time.Until(due)-per/2, 0)
 		if req.NotBefore == w.ReservedAt() {
 			continue
 		}
@@ -98,7 +98,7 @@ func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, t
 // moving up would count them anew.
 func (w *waiter) isReserved(ctx context.Context, due time.Time) bool {
 	req, limit := w.req.AsPeek(), w.req.Limits[0]
-	req.Rough, req.NotBefore, req.N = true, w.ReservedAt(), limit.Events-w.req.N+1 // fits only without them
+	req.ApproximateRetry, req.NotBefore, req.N = true, w.ReservedAt(), limit.Events-w.req.N+1 // fits only without them
 	d, err := w.limiter.algorithm.Decide(ctx, req)
 	return err == nil && d.Wait > time.Until(due)+limit.Per/2
 }
