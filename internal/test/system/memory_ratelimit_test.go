@@ -14,7 +14,7 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-// TestBytesPerID compares the sizes in docs/rate-limits.md with a measurement. They may differ by a
+// TestBytesPerID compares the sizes in docs/performance.md with a measurement. They may differ by a
 // tenth.
 func TestBytesPerID(t *testing.T) {
 	t.Parallel()
@@ -66,12 +66,12 @@ func TestBytesPerID(t *testing.T) {
 			require.True(t, r.Allowed)
 		}
 		each := (used() - before) / ids
-		said := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(row.name) + ` \| (\d+) \|`).FindStringSubmatch(readPage(t, "rate-limits.md"))
-		require.NotNil(t, said, "docs/rate-limits.md has no row %q; it measures %d bytes", row.name, each)
+		said := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(row.name) + ` \| (\d+) \|`).FindStringSubmatch(readPage(t, "performance.md"))
+		require.NotNil(t, said, "docs/performance.md has no row %q; it measures %d bytes", row.name, each)
 		want, err := strconv.Atoi(said[1])
 		require.NoError(t, err)
 		if each < want*9/10 || each > want*11/10 {
-			t.Errorf("%s: docs/rate-limits.md says %d bytes, measured are %d", row.name, want, each)
+			t.Errorf("%s: docs/performance.md says %d bytes, measured are %d", row.name, want, each)
 		}
 	}
 }
