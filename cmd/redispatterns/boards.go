@@ -6,8 +6,8 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
-	"github.com/redispatterns/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/ranking"
 )
 

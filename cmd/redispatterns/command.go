@@ -9,8 +9,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/connect"
-	"github.com/redispatterns/redispatterns/internal/inspect"
 )
 
 // A command shows or changes stored data through package inspect. To add one, list it in commands.

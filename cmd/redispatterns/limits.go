@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/redispatterns/redispatterns/internal/inspect"
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
-	"github.com/redispatterns/redispatterns/internal/inspect"
 )
 
 var locksList = command{

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
-	"github.com/redispatterns/redispatterns/internal/inspect"
 )
 
 var sessionsList = command{

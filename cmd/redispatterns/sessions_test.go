@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
-	"github.com/redispatterns/redispatterns/internal/inspect"
 )
 
 func TestSessions(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/redispatterns/redispatterns/internal/inspect"
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 )
 
 var usageCommand = command{
