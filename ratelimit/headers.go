@@ -58,11 +58,10 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 			more = 0
 		}
 		limit = withQuota(limit, ";a=", rule.Remaining, ";w=", more)
-		if !mergeItem(h, name, policy, limit, rule.RetryAfter > 0) {
+		if !mergeItem(h, name, policy, limit, rule.RetryAfter) {
 			policies, limits = append(policies, policy), append(limits, limit)
 		}
-		if tightest == nil || cmp.Or(cmp.Compare(rule.RetryAfter, tightest.RetryAfter),
-			cmp.Compare(tightest.Remaining, rule.Remaining), cmp.Compare(rule.more, tightest.more)) > 0 {
+		if tightest == nil || rule.isTighterThan(tightest) {
 			tightest = rule
 		}
 	}
@@ -74,8 +73,39 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 		h.Add(limitField, strings.Join(limits, ", "))
 	}
 	if o.LegacyHeaders || o.ResetAsEpoch {
-		setXRateLimit(h, r, tightest, o.ResetAsEpoch)
+		setXRateLimit(h, tightest, o)
 	}
+}
+
+// isTighterThan reports whether r holds a client back more than other does: it denies for longer,
+// or has less remaining, or has as much remaining for longer.
+func (r *RuleResult) isTighterThan(other *RuleResult) bool {
+	return cmp.Or(
+		cmp.Compare(r.RetryAfter, other.RetryAfter),
+		cmp.Compare(other.Remaining, r.Remaining),
+		cmp.Compare(r.more, other.more),
+	) > 0
+}
+
+// extendRetryAfter makes Retry-After cover every limit that the RateLimit field reports as used up.
+// A request that an inner middleware denies may have taken the last event of an outer one.
+func extendRetryAfter(h http.Header, r Result) {
+	if r.RetryAfter == Never {
+		return
+	}
+	wait := seconds(r.RetryAfter)
+	for _, line := range h[limitField] {
+		for _, item := range splitList(line) {
+			wait = max(wait, usedUpFor(item))
+		}
+	}
+	h.Set("Retry-After", decimal(wait))
+}
+
+// usedUpFor returns for how many seconds an item of RateLimit has nothing available, or 0.
+func usedUpFor(item string) int64 {
+	params := item[strings.LastIndexByte(item, '"')+1:]
+	return param(params, ";a=0;w=")
 }
 
 // secondsToMore returns when more of a rule of r is available, or 0 if clients should not be told.
@@ -109,12 +139,13 @@ func withQuota(item, remainingParam string, remaining int, timeParam string, sec
 
 // mergeItem reports whether an outer middleware has sent an item of the name. If so, it keeps the
 // tighter of the two in both fields, because the draft allows each name only once.
-func mergeItem(h http.Header, name, policy, limit string, denies bool) bool {
+func mergeItem(h http.Header, name, policy, limit string, retryAfter time.Duration) bool {
 	outer, replaceLimit := findItem(h[limitField], name)
 	if outer == "" {
 		return false
 	}
-	if denies || isTighter(limit[len(name):], outer[len(name):]) {
+	deniesForLonger := retryAfter == Never || seconds(retryAfter) > usedUpFor(outer)
+	if deniesForLonger || isTighter(limit[len(name):], outer[len(name):]) {
 		replaceLimit(limit)
 		if outer, replacePolicy := findItem(h[policyField], name); outer != "" {
 			replacePolicy(policy)
@@ -167,21 +198,40 @@ func splitList(line string) (items []string) {
 	return append(items, strings.TrimSpace(line[start:]))
 }
 
-// setXRateLimit sets the X-RateLimit headers, unless another limiter has set tighter ones.
-func setXRateLimit(h http.Header, r Result, rule *RuleResult, asEpoch bool) {
-	reset := seconds(rule.ResetAfter)
-	if asEpoch {
-		reset = time.Now().Add(rule.ResetAfter).Add(time.Second - 1).Unix() // rounded up
+// setXRateLimit sets the X-RateLimit headers, unless an outer middleware has set tighter ones.
+func setXRateLimit(h http.Header, rule *RuleResult, o *MiddlewareOptions) {
+	if hasTighterXRateLimit(h, rule) {
+		return
 	}
-	if other, err := strconv.Atoi(h.Get("X-RateLimit-Remaining")); err == nil && r.Allowed {
-		otherReset, _ := strconv.ParseInt(h.Get("X-RateLimit-Reset"), 10, 64)
-		if other < rule.Remaining || (other == rule.Remaining && otherReset >= reset) {
-			return
-		}
+	reset := seconds(rule.ResetAfter)
+	if o.ResetAsEpoch {
+		reset = time.Now().Add(rule.ResetAfter).Add(time.Second - 1).Unix() // rounded up
 	}
 	h.Set("X-RateLimit-Limit", decimal(int64(rule.Limit)))
 	h.Set("X-RateLimit-Remaining", decimal(int64(rule.Remaining)))
 	h.Set("X-RateLimit-Reset", decimal(reset))
+}
+
+// hasTighterXRateLimit reports whether the X-RateLimit headers in h describe a limit that has less
+// remaining than rule, or as much for at least as long.
+func hasTighterXRateLimit(h http.Header, rule *RuleResult) bool {
+	outerRemaining, err := strconv.Atoi(h.Get("X-RateLimit-Remaining"))
+	if err != nil || rule.RetryAfter == Never {
+		return false
+	}
+	remaining := rule.Remaining
+	if rule.RetryAfter > 0 {
+		remaining = 0 // what remains is too little for this request
+	}
+	if outerRemaining != remaining {
+		return outerRemaining < remaining
+	}
+	outerReset, _ := strconv.ParseInt(h.Get("X-RateLimit-Reset"), 10, 64)
+	// The outer middleware may differ in ResetAsEpoch. A number as large as decades is a Unix time.
+	if now := time.Now().Unix(); outerReset > now/2 {
+		outerReset -= now
+	}
+	return outerReset >= seconds(rule.ResetAfter)
 }
 
 // policies returns how the client stands with each rule.

@@ -1,6 +1,7 @@
 package ratelimit_test
 
 import (
+	"fmt"
 	"net/http"
 	"strconv"
 	"testing"
@@ -127,4 +128,89 @@ func TestResetAsEpoch(t *testing.T) {
 			})
 		}
 	}
+}
+
+// With two limits used up, the headers describe the one that lasts longer, however the two are combined.
+func TestHeadersOfTwoUsedUpLimits(t *testing.T) {
+	t.Parallel()
+	minute, hour := ratelimit.PerMinute(2), ratelimit.PerHour(4)
+	inSeconds, asEpoch := &ratelimit.MiddlewareOptions{LegacyHeaders: true}, &ratelimit.MiddlewareOptions{ResetAsEpoch: true}
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		c := client(t, s)
+		stacked := func(limit ratelimit.Limit, opts *ratelimit.MiddlewareOptions) func(http.Handler) http.Handler {
+			return must(t)(ratelimit.NewFixedWindow(c, redistest.ID(), limit, nil)).Middleware(user, opts)
+		}
+		asRules := func(first, second ratelimit.Limit) http.Handler {
+			return must(t)(ratelimit.NewRules(c, redistest.ID(), []ratelimit.Rule{
+				{Name: "a", Limit: first, Algorithm: ratelimit.FixedWindow}, {Name: "b", Limit: second, Algorithm: ratelimit.FixedWindow},
+			}, nil)).Middleware(user, inSeconds)(hello)
+		}
+		for name, h := range map[string]http.Handler{
+			"rules, minute first":            asRules(minute, hour),
+			"rules, hour first":              asRules(hour, minute),
+			"minute outside":                 stacked(minute, inSeconds)(stacked(hour, inSeconds)(hello)),
+			"hour outside":                   stacked(hour, inSeconds)(stacked(minute, inSeconds)(hello)),
+			"minute outside, as a Unix time": stacked(minute, asEpoch)(stacked(hour, inSeconds)(hello)),
+			"minute inside, as a Unix time":  stacked(hour, inSeconds)(stacked(minute, asEpoch)(hello)),
+		} {
+			redistest.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(time.Hour)))
+			get(h, "u")
+			get(h, "u")
+			redistest.Sleep(time.Minute)
+			get(h, "u")
+			require.Equal(t, "200: 0 of 4 for 3540", legacyHeaders(get(h, "u")), name)
+			redistest.Sleep(3540 * time.Second)
+			require.Equal(t, 200, get(h, "u").StatusCode, name)
+		}
+	})
+}
+
+func legacyHeaders(r *http.Response) string {
+	h := r.Header
+	return fmt.Sprintf("%d: %s of %s for %s", r.StatusCode, h.Get("X-RateLimit-Remaining"), h.Get("X-RateLimit-Limit"), h.Get("X-RateLimit-Reset"))
+}
+
+// The request that the inner limiter denies takes the last event of the outer one.
+func TestHeadersOfADenialThatUsesUpAnOuterLimit(t *testing.T) {
+	t.Parallel()
+	legacy := &ratelimit.MiddlewareOptions{LegacyHeaders: true}
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		c := client(t, s)
+		outer := must(t)(algorithms["sliding window"](c, "x", ratelimit.PerHour(2), nil))
+		for _, name := range []string{"x", "other"} {
+			inner := must(t)(build(c, name, ratelimit.PerMinute(1), &ratelimit.Options{Namespace: "inner:"}))
+			h := outer.Middleware(user, legacy)(inner.Middleware(user, legacy)(hello))
+			get(h, name)
+			denied := get(h, name)
+			require.Equal(t, "429: 0 of 2 for 3600", legacyHeaders(denied))
+			require.Equal(t, "3600", denied.Header.Get("Retry-After"))
+			require.Equal(t, `"x";r=0;t=3600;a=0;w=3600`, denied.Header.Get("RateLimit"))
+			redistest.Sleep(time.Hour)
+			require.Equal(t, 200, get(h, name).StatusCode)
+		}
+	})
+}
+
+func TestRetryAfterIgnoresAnOuterLimitThatWillAllow(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		build, c := algorithms["sliding window"], client(t, s)
+		outer, inner := must(t)(build(c, "outer", ratelimit.PerHour(2), nil)), must(t)(build(c, "inner", ratelimit.PerMinute(1), nil))
+		refund := &ratelimit.MiddlewareOptions{OnLimited: func(w http.ResponseWriter, r *http.Request, _ ratelimit.Result) {
+			counted, _ := outer.ResultFrom(r.Context())
+			require.NoError(t, counted.Refund(ctx))
+			w.WriteHeader(http.StatusTooManyRequests)
+		}}
+		limited := inner.Middleware(user, nil)(hello)
+		for name, h := range map[string]http.Handler{
+			"refunded":    outer.Middleware(user, nil)(inner.Middleware(user, refund)(hello)),
+			"dry run":     outer.Middleware(user, &ratelimit.MiddlewareOptions{DryRun: true})(limited),
+			"not used up": outer.WithLimit(ratelimit.PerHour(3)).Middleware(user, nil)(limited),
+		} {
+			get(h, name)
+			require.Equal(t, "60", get(h, name).Header.Get("Retry-After"), name)
+			redistest.Sleep(time.Minute)
+			require.Equal(t, 200, get(h, name).StatusCode, name)
+		}
+	})
 }
