@@ -112,3 +112,25 @@ func TestUnixPeer(t *testing.T) {
 	_, err = clientip.FromHeader("X-Forwarded-For", nil)(overTCP)
 	require.ErrorContains(t, err, "no client address")
 }
+
+func TestIPv4ClientsInIPv6AddressesHaveTheirOwnKeys(t *testing.T) {
+	t.Parallel()
+	key := redistest.Must[string](t)
+	for client, want := range map[string]string{
+		"64:ff9b::192.0.2.1":                   "192.0.2.1",
+		"64:ff9b::c000:202":                    "192.0.2.2",
+		"::ffff:0:192.0.2.1":                   "192.0.2.1",
+		"2001:0:4136:e378:8000:63bf:3fff:fdd2": "192.0.2.45",             // Teredo
+		"2001:0:4136:e378:0:1234:3fff:fdd2":    "192.0.2.45",             // the same from another port
+		"64:ff9b:1::192.0.2.1":                 "64:ff9b:1::c000:201",    // a local prefix of 96 bits
+		"64:ff9b:1:c000:2:100::":               "64:ff9b:1:c000:2:100::", // a local prefix of 48 bits
+		"64:ff9b:2::192.0.2.1":                 "64:ff9b:2::/64",
+		"2002:c000:201:7::1":                   "2002:c000:201:7::/64", // 6to4
+		"2001:db8::192.0.2.1":                  "2001:db8::/64",
+		"::1":                                  "::/64",
+	} {
+		require.Equal(t, want, key(headerKey("X-Real-IP", "["+client+"]:80")), "as the peer")
+		require.Equal(t, want, key(headerKey("X-Real-IP", "10.0.0.1:80", client)), "behind a proxy")
+	}
+	require.Equal(t, "10.0.0.1", key(headerKey("X-Real-IP", "[64:ff9b::10.0.0.1]:80", "192.0.2.1")), "translation makes nobody a proxy")
+}
