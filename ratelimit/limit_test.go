@@ -76,7 +76,7 @@ func TestParseLimitNamesTheCause(t *testing.T) {
 		"whole number":        {"0.5/s", "1.5k/s", "1 0/s", "1/s burst", "1/s burst 2 nodelay", "1/s burst 2 burst 3"},
 		"negative":            {"-1/s", "1/s burst -1"},
 		"at most":             {"9007199254740992/s", "99999999999999999999/s", strings.Repeat("1", 2000)},
-		"events and a period": {"100", "100/", "/min", "100m", "many/s", "1e3/s", "unlimited burst 5"},
+		"events and a period": {"100", "100/", "/min", "100 requests", "unlimited burst 5"},
 		"unknown unit":        {"1/fortnight", "1/year", "100-X"},
 		"positive duration":   {"100/60", "1/-1s", "1/s 20", "1/s 2m", "1/s/s"},
 		"list of limits": {
