@@ -3,7 +3,6 @@ package lock
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -51,15 +50,13 @@ func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 // The other two are never held while calling Options.Observe or asking a caller's context, which may
 // be that of a lease and then takes them itself.
 type acquisition struct {
-	lease   Lease // The caller gets a pointer to it, and it refers back to the acquisition.
-	spec    *lockSpec
-	ctx     context.Context  // It is the context of the call, and limits only the wait.
-	secret  rediscall.Secret // Commands get a pointer to this token, which needs no allocation.
-	called  time.Time
-	waited  bool    // The call has joined the queue. Only its goroutine writes this.
-	delayed bool    // The call has waited, with this acquisition or an earlier one that missed its turn.
-	isTerm  bool    // Lead has the lease. This is set before any caller learns the token.
-	waiter  *waiter // It is set while the call waits, and guarded by the Locker's mutex.
+	lease      Lease // The caller gets a pointer to it, and it refers back to the acquisition.
+	spec       *lockSpec
+	ctx        context.Context  // It is the context of the call, and limits only the wait.
+	secret     rediscall.Secret // Commands get a pointer to this token, which needs no allocation.
+	called     time.Time
+	waited     bool // The call has joined the queue. Only its goroutine writes this.
+	everWaited bool // The call has waited, with this acquisition or an earlier one that missed its turn.
 
 	releasing turn // It serializes release and complete.
 	unsure    bool // A release may have been executed. This is guarded by releasing.
@@ -73,6 +70,10 @@ type acquisition struct {
 	timer    *time.Timer // It is nil until Locker.tick starts it, because most leases end sooner.
 	failure  error       // It says why the latest renewal or Extend failed.
 	fenceNow int64       // It is 0 until Fence has been called.
+
+	tokenShared      bool // the application has called Lease.Token
+	mayMissTransfer  bool // the token was shared while no message could arrive
+	expiredUnwatched bool // the expiry was reported as Released; see reportLateRelease
 }
 
 // A turn is a mutex for a whole round trip. Unlike with a sync.Mutex, the time in a bubble of package
@@ -139,29 +140,6 @@ func (a *acquisition) advance(to phase, from ...phase) {
 	}
 }
 
-// lose ends the acquisition because the lock was lost.
-func (a *acquisition) lose(how string) {
-	a.mu.Lock()
-	failure := a.failure
-	if now := time.Now(); !hasPassed(a.validTo, now) {
-		a.expires = now // Redis does not have the lock any more
-	}
-	a.mu.Unlock()
-	reason := fmt.Errorf("%w: %s", ErrLost, how)
-	if failure != nil {
-		reason = fmt.Errorf("%w: the latest renewal failed: %w", reason, failure)
-	}
-	if a.end(phaseLost, reason) {
-		a.report(Event{Kind: Lost, Err: reason})
-	}
-	a.atExpiry(func() {
-		a.spec.locker.untrack(a)
-		if failure != nil { // it may have been executed, and then the lock would remain held
-			a.spec.releaseLater(a.ctx, true, &a.secret)
-		}
-	})
-}
-
 // atExpiry calls fn when the lock expires. Until then, the work under a lost lease has time to stop.
 func (a *acquisition) atExpiry(fn func()) {
 	a.mu.Lock()
@@ -183,7 +161,7 @@ func (a *acquisition) heldAt(now time.Time) bool {
 	over, expired := !a.phase.isLive(), hasPassed(a.validTo, now)
 	a.mu.Unlock()
 	if !over && expired { // and the timer is late
-		a.lose("it expired")
+		a.lose(lossExpired)
 	}
 	return !over && !expired
 }

@@ -34,7 +34,7 @@ func (m *Mutex) Release(ctx context.Context, token string) error {
 	l.mu.Unlock()
 	isOwn := a != nil && a.spec.kind == mutex && a.spec.key() == s.key()
 	maybeAdopted := len(tokens) > 1 // then Redis may know the lease under another token
-	if isOwn && !maybeAdopted && !a.isTerm && a.held() {
+	if isOwn && !maybeAdopted && a.isTransferable() && a.held() {
 		return a.release(ctx)
 	}
 	held, err := s.releaseForeign(ctx, tokens)
@@ -46,7 +46,7 @@ func (m *Mutex) Release(ctx context.Context, token string) error {
 	case !held:
 		return s.failed("release", errWrongToken)
 	case isOwn: // it need not wait for the message
-		a.lose("it was taken away")
+		a.lose(lossByToken)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	case token == "":
 		err = errors.New("the token is empty")
 	case ctx.Err() != nil:
-		err = endOf(ctx)
+		err = contextError(ctx)
 	}
 	if err != nil {
 		return nil, s.failed("adopt", err)

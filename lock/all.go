@@ -31,7 +31,7 @@ func All(mutexes ...*Mutex) AcquireFunc {
 				g.abandon(ctx)
 				return nil, err
 			}
-			if lease.impl.(*acquisition).delayed {
+			if lease.impl.(*acquisition).everWaited {
 				waited, aged = true, i
 			}
 			g.add(i, lease)

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
@@ -31,23 +29,16 @@ type cleanup struct {
 	ttl    time.Duration // It is the longest TTL that one of the callers asked for.
 }
 
-// A cleanupLine has the clean-ups for one server, so that a server that hangs delays only its own. It is
-// guarded by the Locker's mutex.
-type cleanupLine struct {
-	due      []*cleanup // These wait for a cleaner, oldest first.
-	cleaners int        // This many goroutines run cleanUp.
-}
-
 // releaseLater releases in the background what the tokens may have acquired. If late is set, it does so
 // again after a second, because a request may still arrive. If many callers give up at once, they share
 // a few requests.
 func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
 	l := s.locker
-	line := l.cleanupLines.At(l.client.Server(s.key()))
+	server := l.serverOf(s)
 	l.mu.Lock()
 	c := l.cleanups[s.key()]
 	isFirst := c == nil
-	if (isFirst && len(line.due) >= maxCleanups) || (!isFirst && len(c.tokens) >= maxBacklog) {
+	if (isFirst && len(server.dueCleanups) >= maxCleanups) || (!isFirst && len(c.tokens) >= maxBacklog) {
 		l.mu.Unlock()
 		l.warn(ctx, cleanupFailed, s.failed("release", errors.New("too many clean-ups are waiting for Redis")))
 		return
@@ -62,10 +53,10 @@ func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
 	}
 	closed := l.closing.Err() != nil
 	if isFirst && !closed {
-		line.due = append(line.due, c)
-		if line.cleaners < maxCleaners {
-			line.cleaners++
-			l.run(func() { l.cleanUp(line) })
+		server.dueCleanups = append(server.dueCleanups, c)
+		if server.cleaners < maxCleaners {
+			server.cleaners++
+			l.run(func() { l.cleanUp(server) })
 		}
 	}
 	l.mu.Unlock()
@@ -77,17 +68,17 @@ func (s *lockSpec) releaseLater(ctx context.Context, late bool, tokens ...any) {
 const cleanupFailed = "lock: a clean-up failed, the lock may stay held until it expires"
 
 // cleanUp sends clean-ups until none is due.
-func (l *Locker) cleanUp(line *cleanupLine) {
+func (l *Locker) cleanUp(server *serverState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for goOn := true; goOn && len(line.due) > 0; {
-		c := line.due[0]
-		line.due[0], line.due = nil, line.due[1:]
+	for goOn := true; goOn && len(server.dueCleanups) > 0; {
+		c := server.dueCleanups[0]
+		server.dueCleanups[0], server.dueCleanups = nil, server.dueCleanups[1:]
 		l.mu.Unlock()
 		goOn = c.send()
 		l.mu.Lock()
 	}
-	line.cleaners--
+	server.cleaners--
 }
 
 // send sends requests until no tokens are left. It reports false if it gave up because Redis fails
@@ -133,60 +124,4 @@ func (s *lockSpec) tryCleanup(ctx context.Context, op string, undo func(context.
 		s.locker.warn(ctx, cleanupFailed, s.failed(op, err))
 	}
 	return err == nil
-}
-
-const (
-	maxOrphans = 10_000 // This many locks can wait for a sweep.
-	sweepPause = 3 * time.Second
-)
-
-// An orphan is a lock that no caller wants, and that could not be released. The message "held" frees
-// such a lock only while the Locker is subscribed, and an outage can last longer than that.
-type orphan struct {
-	spec    *lockSpec
-	tokens  []any
-	expires time.Time
-}
-
-// sweepLater keeps trying to release the orphans until they expire.
-func (l *Locker) sweepLater(orphans ...orphan) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, o := range orphans {
-		if len(l.orphans) < maxOrphans && time.Until(o.expires) > sweepPause {
-			l.orphans = append(l.orphans, o)
-		}
-	}
-	if l.sweeping || len(l.orphans) == 0 {
-		return
-	}
-	l.sweeping = true
-	time.AfterFunc(sweepPause, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		due := l.orphans
-		l.orphans = nil
-		l.run(func() { l.sweep(due) })
-	})
-}
-
-// sweep tries once to release the orphans. It skips a server that has not replied.
-func (l *Locker) sweep(orphans []orphan) {
-	silent := map[string]bool{}
-	orphans = slices.DeleteFunc(orphans, func(o orphan) bool {
-		server := l.client.Server(o.spec.key())
-		if silent[server] {
-			return false
-		}
-		err := o.spec.releaseAbandoned(l.closing, o.tokens)
-		if err == nil || errors.Is(err, redis.ErrClosed) || redis.HasErrorPrefix(err, "WRONGTYPE") {
-			return true
-		}
-		silent[server] = !rediscall.IsServerError(err)
-		return false
-	})
-	l.mu.Lock()
-	l.sweeping = false
-	l.mu.Unlock()
-	l.sweepLater(orphans...)
 }

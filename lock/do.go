@@ -28,15 +28,30 @@ func Do(ctx context.Context, acquire AcquireFunc, fn func(context.Context, *Leas
 // during calls fn and releases the lease.
 func (l *Lease) during(ctx context.Context, fn func(context.Context, *Lease) error) (err error) {
 	defer func() {
-		switch ended := l.Release(ctx); {
-		case !errors.Is(ended, ErrLost) || errors.Is(err, ErrLost):
-		case err != nil:
-			err = fmt.Errorf("%w: %w", ended, err)
-		case !l.isZero():
-			l.impl.locker().warn(ctx, "lock: the lock was lost before the work ended", ended)
+		releaseErr := l.Release(ctx)
+		if !errors.Is(releaseErr, ErrLost) {
+			return
+		}
+		if err != nil {
+			err = l.withLoss(err, releaseErr)
+		} else if !l.isZero() {
+			l.impl.locker().warn(ctx, "lock: the lock was lost before the work ended", releaseErr)
 		}
 	}()
 	return fn(l.Context(ctx), l)
+}
+
+// withLoss returns the error of work whose lease was lost, so that it names the lock and the cause once.
+func (l *Lease) withLoss(workErr, lossErr error) error {
+	named, isNamed := errors.AsType[*opError](workErr)
+	switch {
+	case isNamed && named.name == l.Name() && errors.Is(named, ErrLost): // from Extend or Fence, for example
+		return workErr
+	case !l.isZero() && errors.Is(workErr, l.impl.ended()): // from context.Cause
+		return fmt.Errorf("lock: %q: %w", truncate(l.Name(), maxQuotedName), workErr)
+	}
+	// workErr is the first argument so that errors.As prefers it to the error of a failed renewal.
+	return fmt.Errorf("%[2]w: %[1]w", workErr, lossErr)
 }
 
 // An AcquireFunc acquires a lock. Examples are the methods Mutex.Lock, Mutex.TryLock,

@@ -38,8 +38,8 @@ func (e *opError) Error() string {
 
 func (e *opError) Unwrap() error { return e.err }
 
-// endOf returns why ctx is done.
-func endOf(ctx context.Context) error {
+// contextError returns why ctx is done.
+func contextError(ctx context.Context) error {
 	switch cause := context.Cause(ctx).(type) {
 	case waitedError:
 		return cause // ctx is not the caller's own
@@ -52,7 +52,9 @@ func endOf(ctx context.Context) error {
 }
 
 // gaveUp returns the error of a call whose context ended after another holder had made it wait.
-func gaveUp(ctx context.Context) error { return fmt.Errorf("%w: %w", ErrNotAcquired, endOf(ctx)) }
+func gaveUp(ctx context.Context) error {
+	return fmt.Errorf("%w: %w", ErrNotAcquired, contextError(ctx))
+}
 
 // A waitedError says that the time which was given to Within has passed.
 type waitedError time.Duration

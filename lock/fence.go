@@ -39,7 +39,7 @@ func (a *acquisition) fence(ctx context.Context) (int64, error) {
 		return 0, a.spec.failed("fence", err)
 	}
 	if fence == 0 {
-		a.lose("another holder has it, or it was deleted")
+		a.lose(lossMissing)
 		return 0, a.spec.failed("fence", a.whyEnded())
 	}
 	a.mu.Lock()

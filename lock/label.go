@@ -60,7 +60,7 @@ func (l *Locker) keepLabelLocked(expires time.Time) {
 // dropLabel deletes the label of a Locker that holds nothing. If that fails, the label expires.
 func (l *Locker) dropLabel() {
 	l.mu.Lock()
-	if !l.label.stored || l.label.busy || l.sweeping {
+	if !l.label.stored || l.label.busy || l.sweeps > 0 {
 		l.mu.Unlock()
 		return
 	}

@@ -22,7 +22,7 @@ type leaseImpl interface {
 	deadline() time.Time
 	name() string
 	id() string
-	token() string
+	shareToken() string
 	locker() *Locker         // It logs failures. A group names that of its first mutex.
 	blocks(s *lockSpec) bool // reports whether a caller that asks for s may have to wait for the release
 }
@@ -91,13 +91,18 @@ func (l *Lease) ID() string {
 	return l.impl.id()
 }
 
-// Token returns the secret with which another process can take over or release the
-// lease of a mutex. See Mutex.Adopt and Mutex.Release.
+// Token returns the secret with which another process can release or take over the lease
+// of a mutex. See [Mutex.Release] and [Mutex.Adopt].
+//
+// Such a transfer ends the lease with ErrLost, but it is intended, so [Options.Observe] sees
+// Released and not Lost. With [Options.NoRenew], the same is true if the lease expires
+// unclaimed after a call of Token, unless this process has an active [Lease.Context] for
+// it. If the process calls Release after that expiry, a Lost event follows.
 func (l *Lease) Token() string {
 	if l.isZero() {
 		return ""
 	}
-	return l.impl.token()
+	return l.impl.shareToken()
 }
 
 // LogValue makes package slog log the name and the ID.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // Majority returns an AcquireFunc that acquires more than half of the given mutexes. The
@@ -21,8 +23,9 @@ import (
 // lock about tenfold. One beyond 280 ms can miss its first votes, because a vote must end
 // within a second, including the handshake of a new connection.
 func Majority(mutexes ...*Mutex) AcquireFunc {
+	given := mutexes
 	return func(ctx context.Context) (*Lease, error) {
-		mutexes, err := distinct(mutexes)
+		mutexes, err := distinct(given)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +39,7 @@ func Majority(mutexes ...*Mutex) AcquireFunc {
 			return nil, mutexes[0].spec.failed("acquire", ErrDeadlock)
 		}
 		for refused := false; ; refused = true {
-			lease, err := tryMajority(ctx, mutexes)
+			lease, err := tryMajority(ctx, mutexes, given)
 			if err != nil && refused && ctx.Err() != nil {
 				return nil, mutexes[0].spec.failed("acquire", gaveUp(ctx))
 			}
@@ -57,9 +60,10 @@ const (
 )
 
 // tryMajority makes one attempt to acquire more than half of the mutexes.
-func tryMajority(ctx context.Context, mutexes []*Mutex) (*Lease, error) {
+func tryMajority(ctx context.Context, mutexes, given []*Mutex) (*Lease, error) {
 	n := len(mutexes)
 	g := newGroup(ctx, mutexes, n/2+1)
+	g.given = given
 	type result struct {
 		voter *Mutex
 		err   error
@@ -103,7 +107,7 @@ func tryMajority(ctx context.Context, mutexes []*Mutex) (*Lease, error) {
 	err := ErrNotAcquired
 	switch {
 	case ctx.Err() != nil:
-		err = endOf(ctx)
+		err = contextError(ctx)
 	case len(failures) > spare:
 		err = markedError{joined(failures), ErrNoQuorum}
 	}
@@ -111,47 +115,63 @@ func tryMajority(ctx context.Context, mutexes []*Mutex) (*Lease, error) {
 }
 
 // isAnswering reports whether the server of m has answered the latest vote, or was never asked.
-func (m *Mutex) isAnswering() bool { return !m.spec.locker.voteFailed.Load() }
+func (m *Mutex) isAnswering() bool { return !m.spec.locker.serverOf(&m.spec).voteFailed.Load() }
 
-// vote tries to acquire m for a Majority, and notes whether the server answers. An attempt that is decided
-// cancels its other votes, so one vote at a time ignores that: only its end tells a slow server from one
-// that hangs.
-func (m *Mutex) vote(ctx context.Context) (*Lease, error) {
-	l := m.spec.locker
-	if l.probing.CompareAndSwap(false, true) {
-		defer l.probing.Store(false)
+// vote tries to acquire mutex i, and records whether its server answers. A decided attempt cancels its
+// remaining votes. One vote for each server ignores that, because only its outcome tells a slow server
+// from one that hangs.
+func (g *group) vote(i int) (*Lease, error) {
+	m, ctx := g.mutexes[i], g.ctx
+	server := m.spec.locker.serverOf(&m.spec)
+	isProbe := server.probing.CompareAndSwap(false, true)
+	if isProbe {
+		defer server.probing.Store(false)
 		ctx = context.WithoutCancel(ctx)
 	}
 	limited, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	lease, err := m.TryLock(limited)
 	if err == nil || errors.Is(err, ErrNotAcquired) {
-		l.voteFailed.Store(false)
+		server.voteFailed.Store(false)
 		return lease, err
 	}
-	if ctx.Err() == nil {
-		l.voteFailed.Store(true)
-		l.warn(ctx, "lock: a server of a majority failed", err)
+	if named, ok := errors.AsType[*opError](err); ok {
+		err = named.err // the error of the group names the lock
 	}
-	if limited.Err() != nil { // this is not the context of the caller
-		return nil, fmt.Errorf("no reply from Redis within %v", partTimeout)
+	if limited.Err() != nil { // not the caller's context, so the error must not match DeadlineExceeded
+		err = fmt.Errorf("no reply from Redis within %v", partTimeout)
+	}
+	err = fmt.Errorf("%s: %w", g.serverName(m), err)
+	if ctx.Err() == nil {
+		server.voteFailed.Store(true)
+		m.spec.locker.warn(ctx, "lock: a server of a majority failed", m.spec.failed("acquire", err))
 	}
 	return nil, err
 }
 
-// try tries to acquire a mutex of the group. If that fails, it tries again later, for as long as
-// the group lasts.
+// serverName returns a name such as "server 2 (10.0.0.2:6379)". The number is the position of m among the
+// arguments of Majority. It is all that is known of a Sentinel client or a wrapped one.
+func (g *group) serverName(m *Mutex) string {
+	name, client := fmt.Sprint("server ", slices.Index(g.given, m)+1), m.spec.locker.client
+	addr, _, isSingle := topology.Database(client.Redis)
+	if !isSingle {
+		addr = client.Server(m.spec.key())
+	}
+	if _, _, err := net.SplitHostPort(addr); err != nil {
+		return name
+	}
+	return name + " (" + addr + ")"
+}
+
+// try tries to acquire mutex i. If that fails, it tries again later, for as long as the group lasts.
 func (g *group) try(i int) error {
-	lease, err := g.mutexes[i].vote(g.ctx)
-	if err == nil {
-		g.add(i, lease)
-		return nil
+	lease, err := g.vote(i)
+	if err != nil {
+		g.tryLater(i)
+		return err
 	}
-	g.tryLater(i)
-	if named := new(opError); errors.As(err, &named) {
-		return named.err // the error of the group has the name, too
-	}
-	return err
+	g.add(i, lease)
+	return nil
 }
 
 func (g *group) tryLater(i int) {

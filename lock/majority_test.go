@@ -278,3 +278,25 @@ func TestDistantServerVotesAfterARefusal(t *testing.T) {
 		require.NoError(t, must(t)(lock.Within(3*time.Second, majority)(ctx)).Release(ctx), "it votes again after an outage")
 	})
 }
+
+func TestFailedVoteNamesItsServer(t *testing.T) {
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		log := redistest.CaptureLog(t)
+		refusing := redis.NewClient(&redis.Options{Addr: "127.0.0.1:7002", Password: "hunter2", Dialer: s.Client(t).Options().Dialer})
+		defer refusing.Close()
+		refusing.AddHook(redistest.Around(func([]redis.Cmder, func() error) error { return broken(ctx) }))
+		wrapped := &breakable{Client: s.Client(t)}
+		wrapped.fault.Store(&silent)
+		_, err := lock.Majority(
+			newLocker(t, s.Client(t), &lock.Options{Prefix: "c:"}).Mutex("x"),
+			newLocker(t, refusing, &lock.Options{Prefix: "b:"}).Mutex("x"),
+			newLocker(t, wrapped, &lock.Options{Prefix: "a:"}).Mutex("x"),
+		)(ctx)
+		for _, want := range []string{"server 2 (127.0.0.1:7002): ERR out of order", "server 3: no reply from Redis within 1s"} {
+			require.ErrorContains(t, err, want)
+			require.Equal(t, 1, logged(log, want), log.Lines())
+		}
+		require.NotContains(t, err.Error(), "hunter2")
+		redistest.Sleep(time.Minute)
+	})
+}

@@ -26,7 +26,7 @@ func (a *acquisition) complete(keep time.Duration, own outcome) (outcome, error)
 		}
 		return first, nil
 	}
-	isOutage := !rediscall.IsPermanent(err)
+	isOutage := isTransient(err)
 	err = a.spec.failed("complete", err)
 	a.spec.locker.warn(a.ctx, "lock: finished work was not recorded, it may be done again", err)
 	if errors.Is(err, ErrLost) {
@@ -51,6 +51,13 @@ const (
 
 var errNoReply = errors.New("no reply from Redis")
 
+// isTransient reports whether a later attempt to record finished work may succeed. Other calls fail at once
+// while Redis cannot save a snapshot or is out of memory. This one waits, because the next snapshot or
+// an expiring key can end the refusal, and giving up makes the work run twice.
+func isTransient(err error) bool {
+	return !rediscall.IsPermanent(err) || redis.HasErrorPrefix(err, "MISCONF ") || redis.IsOOMError(err)
+}
+
 // recordDone stores that the work is done. It keeps trying during an outage, because the work will be
 // done again if it fails.
 func (a *acquisition) recordDone(keep time.Duration, own outcome) (outcome, error) {
@@ -60,7 +67,7 @@ func (a *acquisition) recordDone(keep time.Duration, own outcome) (outcome, erro
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(a.ctx), min(left, minRecordTime))
 		first, err := a.spec.done(ctx, &a.secret, keep, own)
 		cancel()
-		if err == nil || errors.Is(err, ErrLost) || errors.Is(err, redis.ErrClosed) || rediscall.IsPermanent(err) {
+		if err == nil || errors.Is(err, ErrLost) || errors.Is(err, redis.ErrClosed) || !isTransient(err) {
 			return first, err
 		}
 		if !errors.Is(err, context.DeadlineExceeded) { // callers would take it for the end of their own context

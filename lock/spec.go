@@ -15,6 +15,7 @@ type lockSpec struct {
 	name    string
 	keys    [4]any // They are the strings that prelude.lua describes, boxed once.
 	kind    kind
+	isTerm  bool // the leases are terms of Lead
 	ttl     time.Duration
 	millis  any   // It is ttl in milliseconds, boxed once.
 	permits int   // A semaphore admits this many holders.

@@ -17,7 +17,7 @@ func (l *Locker) tick() {
 	if l.closing.Err() != nil {
 		return
 	}
-	l.ticking = false
+	l.ticking = len(l.waiters) > 0
 	var lastExpiry time.Time // Only mutexes and the work of a Once show a label.
 	for _, a := range l.acquisitions {
 		a.mu.Lock()
@@ -49,6 +49,7 @@ func (l *Locker) unsubscribeIfIdle() {
 		return
 	}
 	l.stopListening()
-	l.stopListening, l.subscribed = nil, false
+	l.stopListening = nil
+	l.subscribed.Store(false)
 	l.run(l.dropLabel)
 }

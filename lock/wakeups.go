@@ -48,10 +48,9 @@ func (l *Locker) catchUp(listening context.Context) {
 		l.mu.Unlock()
 		return
 	}
-	l.subscribed = true
+	l.subscribed.Store(true)
 	for _, q := range l.queues {
-		q.pollAt(time.Time{})
-		q.next()
+		q.pollNow()
 	}
 	acquisitions := slices.Collect(maps.Values(l.acquisitions))
 	l.mu.Unlock()
@@ -62,12 +61,17 @@ func (l *Locker) catchUp(listening context.Context) {
 	}
 }
 
-// handleMessage applies a message of the scripts. It has a word, a token of this Locker and a lock key:
+// byTokenSuffix follows the key in a message "lost" that Mutex.Release or Mutex.Adopt has caused. It is no
+// new word, because earlier releases must still understand the message.
+const byTokenSuffix = " by token"
+
+// handleMessage applies a message from a script. A message consists of a word, a token of this Locker and
+// a lock key. The words are:
 //
-//	17    the token has acquired the lock, as asked by poll 17
+//	17    the lock was handed to the token, whose latest poll in Redis is number 17
 //	lost  the lock was taken away from the token
-//	held  others wait, and the token holds the lock
-//	poll  the work under the lock is done, so all waiters should poll
+//	held  the token holds the lock, and others are waiting
+//	poll  the work of a Once is done, so its waiters should poll
 func (l *Locker) handleMessage(message string) {
 	parts := strings.SplitN(message, " ", 3)
 	if len(parts) != 3 || !strings.HasPrefix(parts[1], l.shortID()) || !strings.HasPrefix(parts[2], l.opts.Prefix) {
@@ -79,30 +83,38 @@ func (l *Locker) handleMessage(message string) {
 		l.mu.Unlock()
 		return
 	}
-	a, q := l.acquisitions[token], l.queues[key]
+	l.lastMessage, l.fallbackUntil = time.Now(), time.Time{}
+	if w := l.waiters[token]; w != nil {
+		w.handleMessage(word)
+		l.mu.Unlock()
+		return
+	}
+	a := l.acquisitions[token]
 	if a == nil && word == "held" && l.idle != nil { // late requests are still arriving
 		l.idle.Reset(idleTime)
 	}
-	waits := a != nil && a.waiter != nil && q != nil
-	if waits {
-		if word == "lost" {
-			a.waiter.lost = time.Now()
-		}
-		if word == "lost" || word == "poll" {
-			q.pollAt(time.Time{})
-			q.next()
-		} else if n, err := strconv.Atoi(word); err == nil && n == a.waiter.poll {
-			// Only the latest poll counts. If one is under way, its reply tells who holds the lock.
-			q.accept(a.waiter, a.waiter.polled)
-		}
-	}
 	l.mu.Unlock()
 	switch {
-	case word == "lost" && a != nil && !waits:
-		a.lose("it was taken away")
-	case word != "lost" && word != "poll" && a == nil: // a request was late, and no caller wants the lock any more
+	case a != nil && word == "lost" && key == a.spec.key()+byTokenSuffix:
+		a.lose(lossByToken)
+	case a != nil && word == "lost":
+		a.lose(lossForced)
+	case a == nil && word != "lost" && word != "poll": // the token holds a lock that no caller wants
 		s := &lockSpec{locker: l, ttl: l.opts.TTL}
 		s.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
 		s.releaseLater(l.closing, false, rediscall.Secret(token))
+	}
+}
+
+// handleMessage applies a message for a token that is still waiting.
+func (w *waiter) handleMessage(word string) {
+	switch word {
+	case "lost":
+		w.lost = time.Now()
+		w.queue.pollNow()
+	case "poll":
+		w.queue.pollNow()
+	case strconv.Itoa(w.lastPoll): // after a message for an older poll, the reply to the latest one decides
+		w.accept(w.polled)
 	}
 }

@@ -15,7 +15,7 @@ for i = 4, #ARGV do
   local old = ARGV[i]
   if extend(old, ms) then
     redis.call('SET', lock, new, 'KEEPTTL')
-    tell('lost', old)
+    tell('lost', old, ' by token')
     return 1
   end
 end

@@ -12,7 +12,7 @@ for i = 2, #ARGV do
   if drop(token) then
     redis.pcall('ZREM', queue, token) -- after a late request, a holder can stand there, too
     redis.pcall('HDEL', waiters, token)
-    tell('lost', token)
+    tell('lost', token, ' by token')
     serve()
     return 1
   end

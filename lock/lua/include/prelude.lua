@@ -24,10 +24,10 @@ local was_shared = shared()
 local locker_id_len = 18 -- a token begins with the ID of the Locker that made it
 local published -- the reply to the latest PUBLISH: a number, or an error
 
--- tell sends a message to the process that made the token.
-local function tell(word, token)
+-- tell sends a message to the process that made the token. See handleMessage in wakeups.go.
+local function tell(word, token, suffix)
   local channel = ARGV[1] .. string.sub(token, 1, locker_id_len)
-  published = redis.pcall('PUBLISH', channel, word .. ' ' .. token .. ' ' .. lock)
+  published = redis.pcall('PUBLISH', channel, word .. ' ' .. token .. ' ' .. lock .. (suffix or ''))
 end
 
 -- admits reports whether one more may hold the lock. If the set of holders was evicted, their

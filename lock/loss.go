@@ -1,0 +1,134 @@
+package lock
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// A loss is the way in which a lease ends if its holder does not release it.
+type loss uint8
+
+const (
+	lossExpired loss = iota // the local deadline passed
+	lossMissing             // a request found that Redis no longer has the token
+	lossForced              // a message reported ForceUnlock
+	lossByToken             // a message reported Mutex.Release or Mutex.Adopt
+)
+
+// lose ends the acquisition with ErrLost, and reports the end of its lease.
+func (a *acquisition) lose(how loss) {
+	now := time.Now()
+	a.mu.Lock()
+	failure, reason, isTransfer := a.failure, a.explainLocked(how), a.isTransferLocked(how)
+	if isTransfer && how == lossExpired && a.phase.isLeased() {
+		a.expiredUnwatched = true
+	}
+	if !hasPassed(a.validTo, now) {
+		a.expires = now // Redis no longer has the lock
+	}
+	a.mu.Unlock()
+	if failure != nil {
+		reason = fmt.Errorf("%w: the latest renewal failed: %w", reason, failure)
+	}
+	wasLeased := a.end(phaseLost, reason)
+	if wasLeased {
+		a.report(lossEvent(reason, isTransfer))
+	}
+	a.atExpiry(func() {
+		a.spec.locker.untrack(a)
+		if failure != nil { // the renewal may have been executed, and then the lock is still held
+			a.spec.releaseLater(a.ctx, true, &a.secret)
+		}
+	})
+}
+
+// wasLost records that Redis no longer had the lock when the holder ended the lease.
+func (a *acquisition) wasLost() {
+	a.mu.Lock()
+	a.phase, a.reason = phaseLost, a.explainLocked(lossMissing)
+	isTransfer := a.isTransferLocked(lossMissing)
+	a.mu.Unlock()
+	a.report(lossEvent(ErrLost, isTransfer))
+}
+
+// lossEvent returns the event for a lease that has ended with ErrLost.
+func lossEvent(reason error, isTransfer bool) Event {
+	if isTransfer {
+		return Event{Kind: Released}
+	}
+	return Event{Kind: Lost, Err: reason}
+}
+
+// explainLocked returns ErrLost with the cause of the loss.
+func (a *acquisition) explainLocked(how loss) error {
+	cause := "it expired"
+	switch opts := &a.spec.locker.opts; {
+	case how == lossMissing:
+		cause = "another holder has it, or it was deleted"
+	case how == lossForced:
+		cause = "it was taken away, as by ForceUnlock"
+	case how == lossByToken:
+		cause = "it was taken away with its token, by Mutex.Release or Adopt"
+	case opts.NoRenew:
+		cause = "it expired without renewal (NoRenew)"
+	case !a.isRenewableLocked():
+		cause = fmt.Sprintf("it expired after the MaxHold of %v", opts.MaxHold)
+	}
+	return fmt.Errorf("%w: %s", ErrLost, cause)
+}
+
+// shareToken returns the token to the application, which may transfer the lease with it.
+func (a *acquisition) shareToken() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.tokenShared {
+		a.tokenShared, a.mayMissTransfer = true, !a.spec.locker.subscribed.Load()
+	}
+	return a.token()
+}
+
+// isTransferable reports whether the application may have passed the lease on. A term of Lead never
+// counts as passed on, because Lead must see it as lost in order to campaign again.
+func (a *acquisition) isTransferable() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.isTransferableLocked()
+}
+
+func (a *acquisition) isTransferableLocked() bool {
+	return a.tokenShared && a.spec.kind == mutex && !a.spec.isTerm
+}
+
+// isTransferLocked reports whether a loss is the intended end of a lease whose token the application has
+// sent to another process. The lease ends with ErrLost all the same, but observers see Released, so
+// that no alert fires.
+func (a *acquisition) isTransferLocked(how loss) bool {
+	if !a.isTransferableLocked() {
+		return false
+	}
+	switch how {
+	case lossByToken:
+		return true
+	case lossMissing:
+		// Without a message this is an eviction or a failover, unless no message could arrive.
+		return a.mayMissTransfer
+	case lossExpired:
+		// A reservation that nobody claims is meant to expire, unless this process works under it.
+		isWatched := slices.ContainsFunc(a.contexts, func(c *leaseContext) bool { return c.Context.Err() == nil })
+		return a.spec.locker.opts.NoRenew && !isWatched
+	}
+	return false
+}
+
+// reportLateRelease reports Lost if the lease was taken for an unclaimed reservation when it expired. A
+// call of Release shows that this process was working under it after all.
+func (a *acquisition) reportLateRelease() {
+	a.mu.Lock()
+	unreported := a.expiredUnwatched
+	a.expiredUnwatched = false
+	a.mu.Unlock()
+	if unreported {
+		a.report(Event{Kind: Lost, Err: a.ended()})
+	}
+}
