@@ -141,7 +141,7 @@ func (q *queue) checkForMissedMessage(w *waiter, p poll) {
 	l, now := q.spec.locker, time.Now()
 	wasQueued := w.firstPoll <= q.lastSucceeded && q.lastSucceeded == p.number-1
 	mayHaveExpired := !q.mayExpire.IsZero() && !now.Before(q.mayExpire) // then the poll itself admitted w
-	if wasQueued && !mayHaveExpired && l.lastMessage.Before(q.succeeded) {
+	if l.subscribed.Load() && wasQueued && !mayHaveExpired && l.lastMessage.Before(q.succeeded) {
 		l.fallbackUntil = now.Add(fallbackTime)
 	}
 }
