@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -314,33 +313,110 @@ func TestGuideThreePerUser(t *testing.T) {
 	})
 }
 
+// lockMetrics stands in for prommetrics, which is another module.
+type lockMetrics struct{ events }
+
+func (m *lockMetrics) ObserveLock(ctx context.Context, e lock.Event) { m.observe(ctx, e) }
+
 func TestGuideReleaseElsewhere(t *testing.T) {
 	t.Parallel()
-	virtual(t, &lock.Options{NoRenew: true}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
-		lease, err := locks.Mutex("export:42").WithTTL(time.Hour).TryLock(ctx)
-		if err != nil {
-			log.Fatal(err)
-		}
-		token := lease.Token() // send it to the worker with the job
+	metrics := new(lockMetrics)
+	virtual(t, &lock.Options{Observe: metrics.ObserveLock}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		rdb := s.Client(t)
 
-		redistest.Sleep(time.Second)
-		require.NoError(t, locks.Close())
-		redistest.Sleep(30 * time.Minute)
-		locks = newLocker(t, s.Client(t), nil)
-
-		status, err := locks.Mutex("export:42").Status(ctx)
-		if err != nil {
-			log.Fatal(err)
-		}
-		log.Println("held by", status.Label, "with", status.Waiters, "waiters")
-
-		require.Equal(t, hostAndPID(t), status.Label)
-
-		err = locks.Mutex("export:42").Release(ctx, token)
+		holds, err := lock.New(rdb, &lock.Options{NoRenew: true, Observe: metrics.ObserveLock})
 
 		require.NoError(t, err)
-		next := mustLock(t, locks.Mutex("export:42"))
-		require.ErrorIs(t, locks.Mutex("export:42").Release(ctx, token), lock.ErrLost, "the job was delivered twice")
-		require.NoError(t, next.Release(ctx))
+		defer holds.Close()
+		var token string
+		hold := func(ctx context.Context) error {
+			lease, err := holds.Mutex("seat:12A").WithTTL(10 * time.Minute).TryLock(ctx)
+			if err != nil {
+				return err // lock.ErrNotAcquired if the seat is taken
+			}
+			token = lease.Token() // store it with the order
+
+			return nil
+		}
+		requireNoLoss := func(leases int) {
+			t.Helper()
+			redistest.Sleep(time.Second)
+			counts := map[lock.EventKind]int{}
+			for _, kind := range kindsOf(&metrics.events) {
+				counts[kind]++
+			}
+			require.Equal(t, map[lock.EventKind]int{lock.Acquired: leases, lock.Released: leases}, counts)
+		}
+		for range 5 {
+			require.NoError(t, hold(short(t, time.Second)))
+
+			err = locks.Mutex("seat:12A").Release(ctx, token)
+
+			require.NoError(t, err)
+		}
+		requireNoLoss(5)
+
+		require.NoError(t, hold(ctx))
+		adopted := must(t)(locks.Mutex("seat:12A").Adopt(ctx, token))
+		require.ErrorIs(t, locks.Mutex("seat:12A").Release(ctx, token), lock.ErrLost, "Adopt has replaced the token")
+		require.Equal(t, adopted.Token(), owner(t, rdb, "seat:12A"))
+		require.NoError(t, adopted.Release(ctx))
+		requireNoLoss(2)
+
+		require.NoError(t, hold(ctx))
+		redistest.Sleep(10 * time.Minute)
+		requireNoLoss(1)
+
+		require.NoError(t, hold(ctx))
+		require.NoError(t, holds.Close())
+		redistest.Sleep(5 * time.Minute)
+		require.NoError(t, locks.Mutex("seat:12A").Release(ctx, token), "the hold survives its process")
+	})
+}
+
+func TestGuideStatus(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		mustLock(t, newLocker(t, s.Client(t), nil).Mutex("report"))
+		redistest.Sleep(time.Second)
+
+		status, err := locks.Mutex("report").Status(ctx)
+
+		require.NoError(t, err)
+		require.Equal(t, hostAndPID(t), status.Label)
+	})
+}
+
+func TestGuideCacheStampede(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		var queries atomic.Int32
+		queryPrice := func(context.Context) ([]byte, error) {
+			time.Sleep(time.Second)
+			return fmt.Append(nil, queries.Add(1)), nil
+		}
+		stampede := func(want string) {
+			var callers sync.WaitGroup
+			for _, locks := range []*lock.Locker{locks, newLocker(t, s.Client(t), nil)} {
+				for range 10 {
+					callers.Go(func() {
+						const productID = "42"
+
+						price, _, err := locks.Once("price", time.Minute).Result(ctx, productID, queryPrice)
+
+						if err != nil || string(price) != want {
+							t.Errorf("got %q and %v, want %q", price, err, want)
+						}
+					})
+				}
+			}
+			callers.Wait()
+		}
+		stampede("1")
+		stampede("1")
+		redistest.Sleep(time.Minute)
+		stampede("2")
+		require.NoError(t, locks.Once("price", time.Minute).Forget(ctx, "42"))
+		stampede("3")
 	})
 }
