@@ -1,10 +1,27 @@
 # Alerting rules for the metrics of package prommetrics. Add this file to rule_files in prometheus.yml.
-# The critical alerts wait longer than their window, so that one failover pages nobody.
+#
+# The critical alerts have a clause for each pace of traffic:
+#
+#   busy    Calls fail all the time, and the failures are more than a trickle. "for" is longer than
+#           the window of 2 minutes, so one failover pages nobody.
+#   rare    Calls fail at most 7 minutes apart, and none succeeds. One failure stays in the window
+#           for 7 minutes, so it takes a series of them to keep the count at 8.
+#   hourly  Calls have failed in each of the last two hours, and none has succeeded in the last.
 groups:
   - name: redispatterns
     rules:
       - alert: RedispatternsSessionsUnavailable
-        expr: sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[2m])) > 0
+        # A successful load has no event, so failures are compared with logins and logouts, which are far
+        # fewer. There is no hourly clause: a night without a login is no sign of an outage.
+        expr: |
+          ( # busy
+            sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[2m])) > 0
+            unless sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[2m]))
+              < 0.1 * sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[2m]))
+          ) or ( # rare
+            count_over_time((sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[7m])) > 0)[8m:1m]) >= 8
+            unless sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[7m])) > 0
+          )
         for: 3m
         labels:
           severity: critical
@@ -13,12 +30,19 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternssessionsunavailable
 
       - alert: RedispatternsRateLimitsUnavailable
-        # A busy limiter meets a timeout now and then, which is no outage.
         expr: |
-          sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m])) > 0
-          unless
-          sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m]))
-            < 0.001 * sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source="redis"}[2m]))
+          ( # busy
+            sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m])) > 0
+            unless sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[2m]))
+              < 0.01 * sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[2m]))
+          ) or ( # rare
+            count_over_time((sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[7m])) > 0)[8m:1m]) >= 8
+            unless sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[7m])) > 0
+          ) or ( # hourly
+            sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[1h])) > 0
+            and sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[1h] offset 1h)) > 0
+            unless sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[1h])) > 0
+          )
         for: 3m
         labels:
           severity: critical
@@ -27,13 +51,23 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternsratelimitsunavailable
 
       - alert: RedispatternsLocksUnavailable
-        # The second part is for jobs that run less often than every two minutes.
+        # A successful renewal has no event. The last condition keeps a leader that has survived two
+        # failovers, and so still holds its lease, from looking like an hourly job that fails.
         expr: |
-          sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m])) > 0
-          or
-          sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h])) > 0
+          ( # busy
+            sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m])) > 0
+            unless sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m]))
+              < 0.01 * sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[2m]))
+          ) or ( # rare
+            count_over_time((sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[7m])) > 0)[8m:1m]) >= 8
+            unless sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[7m])) > 0
+          ) or ( # hourly
+            sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h])) > 0
             and sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h] offset 1h)) > 0
             unless sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[1h])) > 0
+            unless sum by (job) (redispatterns_lock_events_total{event="acquired"})
+              > sum by (job) (redispatterns_lock_events_total{event=~"released|lost"})
+          )
         for: 3m
         labels:
           severity: critical
@@ -42,7 +76,10 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternslocksunavailable
 
       - alert: RedispatternsSessionUpkeepFailing
-        expr: sum by (job) (increase(redispatterns_session_events_total{event="failed"}[5m])) > 0
+        expr: |
+          sum by (job) (increase(redispatterns_session_events_total{event="failed"}[7m])) > 0
+          unless sum by (job) (increase(redispatterns_session_events_total{event="failed"}[7m]))
+            < 0.1 * sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[7m]))
         for: 10m
         labels:
           severity: warning
@@ -68,10 +105,11 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternslockwaitslong
 
       - alert: RedispatternsMostRequestsDenied
+        # FailClosed denies everything in an outage, which has its own alert.
         expr: |
-          sum by (job, limiter) (rate(redispatterns_ratelimit_decisions_total{result="denied"}[5m])) > 1
+          sum by (job, limiter) (rate(redispatterns_ratelimit_decisions_total{result="denied", source!="failure_policy"}[5m])) > 1
           and
-          sum by (job, limiter) (rate(redispatterns_ratelimit_decisions_total{result="denied"}[5m]))
+          sum by (job, limiter) (rate(redispatterns_ratelimit_decisions_total{result="denied", source!="failure_policy"}[5m]))
             / sum by (job, limiter) (rate(redispatterns_ratelimit_decisions_total[5m])) > 0.5
         for: 15m
         labels:

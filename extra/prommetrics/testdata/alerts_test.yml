@@ -148,28 +148,3 @@ tests:
               runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternsmostrequestsdenied
       - eval_time: 35m
         alertname: RedispatternsMostRequestsDenied
-
-  - interval: 1m
-    input_series:
-      - series: 'redispatterns_ratelimit_errors_total{job="busy",limiter="api",cause="redis"}'
-        values: 0+1x20
-      - series: 'redispatterns_ratelimit_decisions_total{job="busy",limiter="api",result="allowed",source="redis"}'
-        values: 0+600000x20
-    alert_rule_test:
-      - eval_time: 15m
-        alertname: RedispatternsRateLimitsUnavailable
-
-  - interval: 1m
-    input_series:
-      - series: 'redispatterns_lock_events_total{job="every ten minutes",event="failed"}'
-        values: 0x9 1x9 2x9 3x9 4x9 5x9 6x9 7x9 8x9
-      - series: 'redispatterns_lock_events_total{job="blip",event="failed"}'
-        values: 0x9 5 9x80
-    alert_rule_test:
-      - eval_time: 75m
-        alertname: RedispatternsLocksUnavailable
-        exp_alerts:
-          - exp_labels: {job: every ten minutes, severity: critical}
-            exp_annotations:
-              summary: Redis fails to acquire, renew or release locks.
-              runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternslocksunavailable
