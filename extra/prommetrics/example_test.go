@@ -22,7 +22,7 @@ func Example() {
 	defer rdb.Close()
 	ctx := context.Background()
 	type User struct {
-		Name string `redis:"name"`
+		ID int64 `redis:"user_id"`
 	}
 
 	registry := prometheus.NewRegistry() // or prometheus.DefaultRegisterer
@@ -30,7 +30,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	store, err := session.New[User](rdb, &session.Options{Observer: metrics})
+	store, err := session.New[User](rdb, &session.Options{UserField: "user_id", Observer: metrics})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func Example() {
 	defer locks.Close()
 
 	rdb.SetDown(true)
-	store.Start(ctx, User{Name: "alice"})
+	store.Start(ctx, User{ID: 42})
 	limiter.Allow(ctx, "alice")
 	locks.Mutex("report").TryLock(ctx)
 

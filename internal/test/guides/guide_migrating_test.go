@@ -28,6 +28,20 @@ import (
 
 // The Go blocks of docs/migrating.md.
 
+func TestFromCmdable(t *testing.T) {
+	inBubble(t, func(t *testing.T, inMemory *memredis.Client) {
+		var cmdable redis.Cmdable = inMemory.Client
+
+		rdb, ok := cmdable.(redispatterns.Client)
+		require.True(t, ok)
+		require.NoError(t, fromRedisRate(t.Context(), rdb))
+
+		cmdable = inMemory.Pipeline()
+		_, ok = cmdable.(redispatterns.Client)
+		require.False(t, ok, "a pipeline is not a client")
+	})
+}
+
 func fromRedsync(ctx context.Context, rdb redispatterns.Client, ship func(context.Context, string) error) error {
 	locks, err := lock.New(rdb, &lock.Options{NoPrefix: true}) // once per process
 	if err != nil {
@@ -154,6 +168,21 @@ func TestFromUlule(t *testing.T) {
 		require.Equal(t, "99", visit(t.Context(), handler).Header().Get("X-RateLimit-Remaining"))
 		rdb.SetDown(true)
 		require.Equal(t, http.StatusServiceUnavailable, visit(t.Context(), handler).Code)
+	})
+}
+
+func TestPeekDeniesOnceTheLimitIsUsedUp(t *testing.T) {
+	inBubble(t, func(t *testing.T, rdb *memredis.Client) {
+		limiter, err := ratelimit.NewAnchoredWindow(rdb, "api", ratelimit.PerMinute(2), nil)
+		require.NoError(t, err)
+		for _, hasRoom := range []bool{true, false} {
+			result, err := limiter.Allow(t.Context(), "user42")
+			require.NoError(t, err)
+			require.True(t, result.Allowed)
+			result, err = limiter.Peek(t.Context(), "user42")
+			require.NoError(t, err)
+			require.Equal(t, hasRoom, result.Allowed)
+		}
 	})
 }
 
