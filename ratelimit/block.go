@@ -7,7 +7,7 @@ import (
 )
 
 // decideOrBlock decides a request under Options.BlockFor. A block has a Redis key of its own, so it
-// outlasts windows and changes of the limit.
+// survives the end of a window and changes of the limit.
 func (l *Limiter) decideOrBlock(ctx context.Context, req meter.Request) (meter.Decision, error) {
 	left, err := l.store.Blocked(ctx, req.Key)
 	if err != nil {
@@ -16,7 +16,7 @@ func (l *Limiter) decideOrBlock(ctx context.Context, req meter.Request) (meter.D
 	l.local.NoteBlock(req.Key, left)
 	if left > 0 {
 		d, err := l.algorithm.Decide(ctx, req.OrPeek().AsPeek()) // the limit may deny for even longer
-		if err != nil {
+		if err != nil {                                          // the block is reason enough to deny
 			d = l.blindDecision(req, 0)
 		}
 		return d.Blocked(left), nil

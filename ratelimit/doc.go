@@ -28,20 +28,20 @@
 // [NewTokenBucket] allows bursts and then a steady rate. It uses GCRA, the generic cell rate
 // algorithm, which stores the time at which the bucket will be full.
 //
-// [NewRules] applies several limits to one key, and [AllowAll] combines different keys,
-// each with its own cost if it comes from [Limiter.ForN].
+// [NewRules] applies several limits to one key. [AllowAll] combines the limits of different
+// keys, such as a user and their organization.
 //
 // # Changing limits
 //
 // A limit may change at any time: by a deployment, [Options.LimitFor] or [Limiter.WithLimit].
-// With new Events or Burst, what was used stays used. A new period or algorithm counts
+// If Events or Burst changes, usage carries over. A new period or algorithm counts
 // separately and leaves the old count alone. [ParseLimit] and [Spec] read limits from
 // configuration, and [Limit.StartingAt] aligns a quota to a billing date.
 //
 // # Hot keys
 //
-// A Redis Cluster cannot spread one key, such as that of a global limit. [Options.Prefetch] counts
-// its events in batches and allows them from memory, and [Options.DenyCache] answers its denials.
+// A Redis Cluster cannot spread one key, such as that of a global limit. [Options.Prefetch] reserves
+// its events in batches and allows them from memory. [Options.DenyCache] caches denials locally.
 //
 // # HTTP
 //

@@ -28,21 +28,21 @@ const (
 	limitField  = "Ratelimit"
 )
 
-// setHeaders sets the rate-limit headers. If several limiters decide about a request, each adds
-// to the fields, but a name occurs only once.
+// setHeaders sets the rate-limit headers. Stacked middleware adds its items to those of the outer
+// middleware, but each name occurs only once.
 func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 	if !r.Allowed && r.RetryAfter != Never {
 		h.Set("Retry-After", decimal(seconds(r.RetryAfter)))
 	}
 	if r.Source == FromFailurePolicy {
-		return // it does not know the shared counts
+		return // the shared counts are unknown
 	}
 	var policies, limits []string
 	var tightest *RuleResult
 	rules := r.policies()
 	for i := range rules {
 		rule := &rules[i]
-		if rule.Limit == math.MaxInt {
+		if rule.Limit == math.MaxInt { // Unlimited
 			continue
 		}
 		name := quoted(l.policyName(rule.Name))
@@ -54,11 +54,12 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 		if o.LegacyHeaders {
 			limit = withQuota(limit, ";r=", rule.Remaining, ";t=", more)
 		}
-		if understates(rule, l.rules[i].Algorithm == meter.TokenBucket) {
+		if understatesRate(rule, l.rules[i].Algorithm) {
 			more = 0
 		}
 		limit = withQuota(limit, ";a=", rule.Remaining, ";w=", more)
-		if !mergeItem(h, name, policy, limit, rule.RetryAfter) {
+		isMerged := mergeItem(h, name, policy, limit, rule.RetryAfter)
+		if !isMerged {
 			policies, limits = append(policies, policy), append(limits, limit)
 		}
 		if tightest == nil || rule.isTighterThan(tightest) {
@@ -108,8 +109,8 @@ func usedUpFor(item string) int64 {
 	return param(params, ";a=0;w=")
 }
 
-// secondsToMore returns when more of a rule of r is available, or 0 if clients should not be told.
-// They should not come back later than Retry-After because of a rule that did not deny them.
+// secondsToMore returns the time until a rule has more events available, or 0 to omit it. A denial
+// omits times beyond Retry-After, so that a rule that did not deny the client does not delay it.
 func secondsToMore(r Result, rule *RuleResult) int64 {
 	if r.RetryAfter == Never || (!r.Allowed && rule.more > r.RetryAfter) {
 		return 0
@@ -117,14 +118,14 @@ func secondsToMore(r Result, rule *RuleResult) int64 {
 	return seconds(rule.more)
 }
 
-// understates reports whether w, rounded up to a second, would hold clients below the rule's rate.
+// understatesRate reports whether w, rounded up to a second, would hold clients below the rule's rate.
 // A bucket of 100 a second with a burst of 10 has 9 tokens left, but allows 109 in the next second.
-func understates(rule *RuleResult, isBucket bool) bool {
+func understatesRate(rule *RuleResult, algorithm meter.Algorithm) bool {
 	if rule.more >= time.Second {
 		return false
 	}
 	refillPerSecond := float64(rule.Limit) / rule.window.Seconds()
-	return rule.window < time.Second || (isBucket && refillPerSecond > float64(rule.Remaining+1))
+	return rule.window < time.Second || (algorithm == meter.TokenBucket && refillPerSecond > float64(rule.Remaining+1))
 }
 
 // withQuota appends two parameters to an item of RateLimit: what remains, and for how many seconds,
@@ -154,7 +155,8 @@ func mergeItem(h http.Header, name, policy, limit string, retryAfter time.Durati
 	return true
 }
 
-// isTighter compares the parameters of two items: less is available, or as much for longer.
+// isTighter reports whether the item with params has less available than the one with other, or as
+// much for longer.
 func isTighter(params, other string) bool {
 	return cmp.Or(param(other, ";a=")-param(params, ";a="), param(params, ";w=")-param(other, ";w=")) > 0
 }
@@ -182,7 +184,7 @@ func findItem(lines []string, name string) (item string, replace func(string)) {
 	return "", nil
 }
 
-// splitList returns the items of a List of RFC 9651. Commas within Strings separate nothing.
+// splitList returns the items of a List of RFC 9651. A comma inside a String is not a separator.
 func splitList(line string) (items []string) {
 	start, inString := 0, false
 	for i := 0; i < len(line); i++ {
@@ -234,7 +236,7 @@ func hasTighterXRateLimit(h http.Header, rule *RuleResult) bool {
 	return outerReset >= seconds(rule.ResetAfter)
 }
 
-// policies returns how the client stands with each rule.
+// policies returns the result of each rule, including the single rule of a limiter that is not from NewRules.
 func (r Result) policies() []RuleResult {
 	if r.Rules != nil {
 		return r.Rules
@@ -258,7 +260,7 @@ func seconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.
 // decimal returns n as an Integer of RFC 9651, which has at most 15 digits.
 func decimal(n int64) string { return strconv.FormatInt(min(n, 999_999_999_999_999), 10) }
 
-// quoted returns s as a String of RFC 9651. Characters that it cannot have are written in percent.
+// quoted returns s as a String of RFC 9651. Bytes that are not printable ASCII are percent-encoded.
 func quoted(s string) string {
 	const hex = "0123456789ABCDEF"
 	b := []byte{'"'}

@@ -13,13 +13,13 @@ import (
 
 // A Rule is one of the limits of NewRules.
 type Rule struct {
-	Name      string // each rule needs its own
+	Name      string // required, and unique within the limiter
 	Limit     Limit
-	LimitFor  LimitFunc // if not nil, returns the limit for each key
-	Algorithm Algorithm // ignored for calendar limits, which are always fixed windows
+	LimitFor  LimitFunc // optional limit for each key
+	Algorithm Algorithm // SlidingCounter by default; calendar limits are always fixed windows
 }
 
-// An Algorithm is how a Rule counts.
+// An Algorithm selects how a Rule counts events.
 type Algorithm uint8
 
 const (
@@ -28,11 +28,14 @@ const (
 	FixedWindow                     // as in NewFixedWindow
 )
 
-// maxRules keeps the script short.
+// maxRules bounds the time for which one decision occupies Redis.
 const maxRules = 100
 
 // NewRules returns a Limiter that allows an event only if every rule does. A denied
 // event counts in none of them.
+//
+// A rule defaults to the sliding counter, which is an estimate: with a limit of one a minute,
+// it can allow two events seconds apart. For a cooldown, set Rule.Algorithm to TokenBucket.
 func NewRules(client redispatterns.Client, name string, rules []Rule, opts *Options) (*Limiter, error) {
 	if err := checkRules(rules, opts); err != nil {
 		return nil, fmt.Errorf("ratelimit: new limiter %.64q: %w", name, err)
@@ -62,7 +65,7 @@ func checkRules(rules []Rule, opts *Options) error {
 	return nil
 }
 
-// meterRules returns the rules as the internal packages take them.
+// meterRules converts rules to the type that the internal packages use.
 func meterRules(rules []Rule) []meter.Rule {
 	all := make([]meter.Rule, len(rules))
 	for i, r := range rules {

@@ -30,8 +30,11 @@ func (l Limit) schedule() (schedule, error) {
 	var err error
 	if l.Loc == nil {
 		s.zone, err = zoneNamed(name)
+		if err != nil {
+			return schedule{}, err
+		}
 	}
-	if err == nil && anchored {
+	if anchored {
 		s.anchor, err = parseAnchor(s.unit, start)
 	}
 	return s, err
@@ -100,7 +103,7 @@ func (u CalendarUnit) add(date time.Time, n int) time.Time {
 
 // An anchor is where windows start within a calendar day, week or month.
 type anchor struct {
-	days  int           // after Monday, or after the first of the month
+	days  int           // days since Monday, or since the first of the month
 	clock time.Duration // the time on the wall clock, in whole seconds
 }
 
@@ -141,7 +144,8 @@ func parseAnchor(unit CalendarUnit, text string) (anchor, error) {
 		clock, hasClock = text, true
 	case Weekly:
 		var ok bool
-		if a.days, ok = parseWeekday(first); !ok {
+		a.days, ok = parseWeekday(first)
+		if !ok {
 			return anchor{}, fmt.Errorf("a week starts on a weekday such as Sunday, not %.64q", first)
 		}
 	case Monthly:
@@ -153,7 +157,8 @@ func parseAnchor(unit CalendarUnit, text string) (anchor, error) {
 	}
 	if hasClock {
 		var ok bool
-		if a.clock, ok = parseClock(clock); !ok {
+		a.clock, ok = parseClock(clock)
+		if !ok {
 			return anchor{}, fmt.Errorf("the time of day is %.64q, must be 00:00 to 23:59:59", clock)
 		}
 	}

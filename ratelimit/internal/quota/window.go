@@ -11,7 +11,7 @@ import (
 type Window struct {
 	limit       Limit
 	Start, Stop time.Time
-	Label       string // the end of Redis keys, such as ":2026-08-09"; no two windows of a key have the same
+	Label       string // suffix of the window's Redis keys, such as ":2026-08-09"; unique for each window
 }
 
 // WindowAt returns the window of a limit that contains t. Windows follow each other without a gap.
@@ -24,7 +24,7 @@ func WindowAt(limit Limit, t time.Time) *Window {
 		w.Label = ":" + label(w.Start, limit.Per)
 		return w
 	}
-	s, _ := limit.schedule() // Check has accepted it
+	s, _ := limit.schedule() // cannot fail, because Check has accepted the limit
 	date := s.dateOf(t)
 	w.Start, w.Stop = s.start(date), s.start(s.unit.add(date, 1))
 	for t.Before(w.Start) { // the anchor is still to come
@@ -51,7 +51,7 @@ func calendarLabel(s schedule, date, start time.Time) string {
 	case Monthly:
 		label = date.Format(":2006-01")
 	}
-	if _, east := start.Zone(); east != 0 { // another day than that of UTC
+	if _, east := start.Zone(); east != 0 { // the local day differs from the UTC day of the same date
 		label += start.Format("-07:00:00")[:6]
 	}
 	if s.anchor != (anchor{}) {
@@ -60,8 +60,8 @@ func calendarLabel(s schedule, date, start time.Time) string {
 	return label
 }
 
-// label names a window as precisely as its length needs. If the length is not one second, minute,
-// hour or day, it follows.
+// label formats a window's start with the precision that its length needs. It appends the length,
+// unless that is one second, minute, hour or day.
 func label(start time.Time, per time.Duration) string {
 	const layout = "2006-01-02T15:04:05.000000"
 	width := len(layout)
@@ -79,9 +79,10 @@ func label(start time.Time, per time.Duration) string {
 	return start.Format(layout[:width]) + "/" + per.String()
 }
 
-// A LastWindow remembers one window, because most questions are about the same.
+// A LastWindow caches the most recent window, because consecutive calls usually need the same one.
 type LastWindow struct{ atomic.Pointer[Window] }
 
+// At is like WindowAt, but uses the cache.
 func (l *LastWindow) At(limit Limit, t time.Time) *Window {
 	w := l.Load()
 	if w == nil || !w.limit.samePeriod(limit) || t.Before(w.Start) || !t.Before(w.Stop) {

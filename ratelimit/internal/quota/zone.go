@@ -13,11 +13,11 @@ import (
 )
 
 // A zone is a time zone and the name by which another process can find it. A Location's own
-// name does not always serve: time.FixedZone("CET", 3600) has no summer time, but "CET" has.
+// name is not always enough: time.FixedZone("CET", 3600) has no daylight saving time, but "CET" has.
 type zone struct {
 	name   string
 	loc    *time.Location
-	custom bool // loc has rules that the name does not lead to
+	custom bool // whether loc has rules that cannot be loaded by name
 }
 
 var utcZone = zone{name: "UTC", loc: time.UTC}
@@ -122,10 +122,11 @@ func zoneNamed(name string) (zone, error) {
 		return z, nil
 	}
 	z, err := loadZone(name)
-	if err == nil {
-		zonesByName.put(name, z)
+	if err != nil {
+		return zone{}, err
 	}
-	return z, err
+	zonesByName.put(name, z)
+	return z, nil
 }
 
 var offsetPattern = lazyRegexp(`(?i)^(?:UTC|GMT)? ?([+-]) ?(\d\d?)(?::?(\d\d(?::\d\d)?))?$`)
