@@ -102,13 +102,25 @@ func (d *db) passes(ctx context.Context) (int, error) {
 	case topology.IsSingle(d.given), topology.IsRing(d.given):
 		return 1, nil
 	}
-	// A wrapper or an AutoPipeliner may hide a Cluster, of which a scan would see only one master.
-	hello, err := rediscall.Do(ctx, d.Client, "", redis.NewMapStringInterfaceCmd, "hello")
+	// A wrapper or an AutoPipeliner may hide a Cluster, of which a scan would see only one primary. Every
+	// cluster client has permission for CLUSTER SLOTS, so a server that refuses it is not part of a Cluster.
+	// HELLO would tell too, but it must name the protocol version, which such a client hides as well.
+	slots, err := rediscall.Do(ctx, d.Client, "", redis.NewClusterSlotsCmd, "cluster", "slots")
 	switch {
-	case hello["mode"] == "cluster":
-		return 0, errors.New("the client hides the masters of its Cluster: create the Store with the *redis.ClusterClient")
 	case err != nil && !rediscall.IsServerError(err):
 		return 0, err
+	case countPrimaries(slots) > 1:
+		return 0, errors.New("the client hides the masters of its Cluster: create the Store with the *redis.ClusterClient")
 	}
 	return 1, nil
+}
+
+func countPrimaries(slots []redis.ClusterSlot) int {
+	primaries := map[string]bool{}
+	for _, s := range slots {
+		if len(s.Nodes) > 0 {
+			primaries[s.Nodes[0].ID+" "+s.Nodes[0].Addr] = true
+		}
+	}
+	return len(primaries)
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/session"
 )
@@ -95,6 +97,42 @@ func TestAllWithEveryClient(t *testing.T) {
 		got, err := allIDs(store)
 		if name == "AutoPipeliner of a cluster" {
 			require.ErrorContains(t, err, "session: all: the client hides the masters")
+			continue
+		}
+		require.NoError(t, err, name)
+		require.ElementsMatch(t, want, got, name)
+	}
+}
+
+// helloRecorder hides a client, and notes whether a HELLO passes through it.
+type helloRecorder struct {
+	redispatterns.Client
+	sent atomic.Bool
+}
+
+func (h *helloRecorder) Process(ctx context.Context, cmd redis.Cmder) error {
+	if cmd.Name() == "hello" {
+		h.sent.Store(true)
+	}
+	return h.Client.Process(ctx, cmd)
+}
+
+// A HELLO without a version would switch a connection to Dragonfly to RESP2.
+func TestAllSendsNoHello(t *testing.T) {
+	t.Parallel()
+	restricted, _ := redistest.Own(t)
+	require.NoError(t, restricted.Client(t).Do(ctx, "acl", "setuser", "default", "-info", "-cluster").Err())
+	for name, c := range map[string]redispatterns.Client{
+		"redis": redistest.Real(t).Client(t), "miniredis": redistest.Mini(t).Client(t), "restricted": restricted.Client(t),
+		"cluster of one": redistest.OneNode(t).Client(t), "cluster": redistest.ThreeMasters(t).Client(t),
+	} {
+		hidden := &helloRecorder{Client: c}
+		store := newStore[user](t, hidden, &session.Options{Prefix: redistest.ID() + ":", Timeout: time.Minute})
+		want := startMany(t, store, 3)
+		got, err := allIDs(store)
+		require.False(t, hidden.sent.Load(), name)
+		if name == "cluster" {
+			require.ErrorContains(t, err, "the client hides the masters")
 			continue
 		}
 		require.NoError(t, err, name)
