@@ -1,14 +1,11 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"embed"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -42,16 +39,18 @@ func eval(ctx context.Context, source, key string, args ...any) *redis.IntCmd {
 }
 
 // A db sends the commands of a Store. It decides which commands make up a step, and the Store decides
-// when to take the step. The one exception is renewalStep, which drops renewals if there are too many.
+// when to take the step.
 type db struct {
 	*rediscall.Client
-	given    redispatterns.Client // as the application passed it, because a wrapper hides its servers
-	prefix   string
-	timeout  time.Duration
-	idle     time.Duration
-	limited  bool // Options.MaxPerUser is set
-	schema   *schema
-	renewing sync.Map // the renewals that hold a connection: a chan struct{} for each server
+	given   redispatterns.Client // as the application passed it, because a wrapper hides its servers
+	prefix  string
+	timeout time.Duration
+	idle    time.Duration
+	limited bool // Options.MaxPerUser is set
+	schema  *schema
+
+	oneSlot   *budget // the budget of calls whose keys share a slot; its client is the embedded one
+	crossSlot *budget // the budget of pipelines that may reach several servers
 }
 
 func newDB(client redispatterns.Client, opts Options, schema *schema) (*db, error) {
@@ -63,12 +62,16 @@ func newDB(client redispatterns.Client, opts Options, schema *schema) (*db, erro
 		return nil, errors.New("the client reads from replicas, which lack the latest sessions: ClusterOptions.ReadOnly, " +
 			"RouteByLatency and RouteRandomly must be false")
 	}
+	crossSlot, err := rediscall.NewClient(client, opts.Timeout)
+	if err != nil {
+		return nil, err
+	}
 	if topology.IsAutoPipeliner(client) {
 		c.Redis = &autoPipelined{Client: client}
 	}
 	return &db{
 		Client: c, given: client, prefix: opts.Prefix, timeout: opts.Timeout, idle: opts.IdleTimeout,
-		limited: opts.MaxPerUser > 0, schema: schema,
+		limited: opts.MaxPerUser > 0, schema: schema, oneSlot: &budget{calls: c}, crossSlot: &budget{calls: crossSlot},
 	}, nil
 }
 
@@ -111,7 +114,7 @@ const (
 
 // readAll returns the sessions with the given IDs, except those that do not exist.
 func (d *db) readAll(ctx context.Context, ids []string, policy typePolicy) ([]record, error) {
-	return rediscall.Retry(ctx, d.Client, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
+	return rediscall.Retry(ctx, d.crossSlot.calls, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
 		cmds := make([]redis.Cmder, 0, 2*len(ids))
 		for _, id := range ids {
 			left, hash := readCommands(ctx, d.key(id))
@@ -156,7 +159,7 @@ func readCommands(ctx context.Context, key any) (*redis.IntCmd, *redis.MapString
 func (d *db) renew(ctx context.Context, r record, c changes, maxWait time.Duration) (time.Duration, error) {
 	key := d.key(r.id)
 	args := c.args(r.Created.UnixMicro(), r.Idle.Milliseconds(), r.Lifetime.Milliseconds(), r.hash[sessionfmt.FieldVersion])
-	left, err := renewalStep(ctx, d, key, maxWait, func(ctx context.Context) (int64, error) {
+	left, err := renewalStep(ctx, d.oneSlot, key, maxWait, func(ctx context.Context) (int64, error) {
 		cmd := eval(ctx, renewSource, key, args...)
 		err := d.Process(ctx, cmd)
 		return cmd.Val(), err
@@ -167,40 +170,11 @@ func (d *db) renew(ctx context.Context, r record, c changes, maxWait time.Durati
 	return milliseconds(left), err
 }
 
-// parallelRenewals is how many renewals can hold a connection to one server, so that reads go on if the
-// server holds writes back.
-const parallelRenewals = 4
-
-// renewalStep sends a write of a renewal. Reads continue while Redis refuses writes, so it does not
-// repeat a command that fails. If other renewals are running, it waits for its turn, at most for maxWait.
-func renewalStep[V any](
-	ctx context.Context, d *db, key string, maxWait time.Duration, send func(context.Context) (V, error),
-) (V, error) {
-	type result struct {
-		value V
-		err   error // as a value, because Retry would try again after an error
-	}
-	c, _ := d.renewing.LoadOrStore(d.Server(key), make(chan struct{}, parallelRenewals))
-	renewing := c.(chan struct{})
-	r, err := rediscall.Retry(ctx, d.Client, key, func(ctx context.Context) (result, error) {
-		select {
-		case renewing <- struct{}{}:
-			defer func() { <-renewing }()
-			value, err := send(ctx)
-			return result{value, err}, nil
-		case <-time.After(maxWait):
-			return result{err: errors.New("too many renewals are waiting for Redis")}, nil
-		case <-ctx.Done():
-			return result{}, ctx.Err()
-		}
-	})
-	return r.value, cmp.Or(err, r.err)
-}
-
 // written is the reply to a write.
 type written struct {
-	left  time.Duration // the TTL, after a success
-	newer string        // the version of another request, after a conflict
+	left       time.Duration // the TTL, after a success
+	newer      string        // the version of another request, after a conflict
+	secretHash string        // the hash of the session's secret, after a conflict
 }
 
 // save writes changes of a session that still has the given version. If another request has written
@@ -223,28 +197,29 @@ func (d *db) rotate(
 // the same.
 func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (written, error) {
 	began, keys, conflict := time.Now(), script.Keys{d.key(id)}, ErrConflict
-	reply, err := s.NoRetry().Ints(ctx, d.Client, 2, keys, args...)
+	reply, err := s.NoRetry().Strings(ctx, d.Client, script.AnyLength, keys, args...)
 	if rediscall.MayHaveExecuted(err) {
 		conflict = fmt.Errorf("%w: %w", ErrNoReply, err)
 		ctx, cancel := context.WithDeadline(ctx, began.Add(d.timeout))
 		defer cancel()
-		if reply, err = s.Ints(ctx, d.Client, 2, keys, args...); err != nil {
+		if reply, err = s.Strings(ctx, d.Client, script.AnyLength, keys, args...); err != nil {
 			return written{}, conflict
 		}
 	}
 	if err != nil {
 		return written{}, err
 	}
-	version, left := reply[0], milliseconds(reply[1])
 	switch {
-	case version == 0:
+	case len(reply) < 2:
+		return written{}, fmt.Errorf("the script returned %d values, not 2 or 3", len(reply))
+	case reply[0] == c.version:
+		return written{left: milliseconds(sessionfmt.Number(reply[1]))}, nil
+	case reply[0] == "0":
 		return written{}, ErrNotFound
-	case version < 0:
+	case len(reply) == 2: // rotate.lua has found another secret
 		return written{}, conflict
-	case version == sessionfmt.Number(c.version):
-		return written{left: left}, nil
 	}
-	return written{newer: strconv.FormatInt(version, 10)}, conflict
+	return written{newer: reply[0], secretHash: reply[2]}, conflict
 }
 
 // lastStep runs the last step of an operation. It still has a second if the client hangs up or the

@@ -66,34 +66,54 @@ type entry struct {
 // stamp returns the stamp of a session that gets its user now.
 func (e entry) stamp() int64 { return e.cutoffs.next(e.now) }
 
+// An entryRequest asks for a session to be added to the index of a user, or kept there for longer.
+type entryRequest struct {
+	user         string
+	session      record
+	countFormat1 bool // whether the count in the reply includes the index of format 1
+}
+
+// changesOwner reports whether the session leaves a user whose cutoff must be checked too.
+func (q entryRequest) changesOwner() bool {
+	return q.session.owner.stamped && q.session.owner.user != q.user
+}
+
+func (d *db) budgetFor(q entryRequest) *budget {
+	if q.countFormat1 || q.changesOwner() {
+		return d.crossSlot
+	}
+	return d.oneSlot
+}
+
 // enter adds a session to a user's index.
 func (d *db) enter(ctx context.Context, user string, r record) (entry, error) {
-	return rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (entry, error) {
-		return d.sendEntry(ctx, user, r, d.limited)
+	q := entryRequest{user: user, session: r, countFormat1: d.limited}
+	return rediscall.Retry(ctx, d.budgetFor(q).calls, d.indexKey(user), func(ctx context.Context) (entry, error) {
+		return d.sendEntry(ctx, q)
 	})
 }
 
 // reenter is enter as a step of a renewal.
 func (d *db) reenter(ctx context.Context, r record, maxWait time.Duration) (entry, error) {
-	countAll := d.limited && r.isUnsettled()
-	return renewalStep(ctx, d, d.indexKey(r.owner.user), maxWait, func(ctx context.Context) (entry, error) {
-		return d.sendEntry(ctx, r.owner.user, r, countAll)
+	q := entryRequest{user: r.owner.user, session: r, countFormat1: d.limited && r.isUnsettled()}
+	return renewalStep(ctx, d.budgetFor(q), d.indexKey(q.user), maxWait, func(ctx context.Context) (entry, error) {
+		return d.sendEntry(ctx, q)
 	})
 }
 
-// sendEntry keeps a session in the index for longer than it lasts if it is not used again. With
-// countAll, the count includes sessions of format 1.
-func (d *db) sendEntry(ctx context.Context, user string, r record, countAll bool) (e entry, err error) {
+// sendEntry writes an index entry that outlives the session, and reads the revocation record.
+func (d *db) sendEntry(ctx context.Context, q entryRequest) (e entry, err error) {
+	user, r := q.user, q.session
 	e.sent = time.Now()
 	keep := 2*r.Idle + time.Minute
 	entered := redis.NewIntSliceCmd(ctx, "eval", enterSource, 1, d.indexKey(user), r.id, keep.Milliseconds())
 	revoked := d.cutoffsCommand(ctx, user, r.id)
 	cmds, ownerRevoked := []redis.Cmder{entered, revoked}, revoked
-	if r.owner.stamped && r.owner.user != user {
+	if q.changesOwner() {
 		ownerRevoked = d.cutoffsCommand(ctx, r.owner.user, r.id)
 		cmds = append(cmds, ownerRevoked)
 	}
-	if countAll {
+	if q.countFormat1 {
 		old := redis.NewIntCmd(ctx, "zcard", d.format1IndexKey(user))
 		err = d.withFormat1Index(ctx, old, cmds...)
 		e.count = old.Val()
@@ -114,7 +134,7 @@ func (d *db) sendEntry(ctx context.Context, user string, r record, countAll bool
 
 // leave removes sessions that have ended from a user's index.
 func (d *db) leave(ctx context.Context, user string, ids ...string) error {
-	_, err := rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
+	_, err := rediscall.Retry(ctx, d.crossSlot.calls, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
 		from := func(key string) redis.Cmder { return redis.NewIntCmd(ctx, appendStrings([]any{"zrem", key}, ids)...) }
 		return struct{}{}, d.withFormat1Index(ctx, from(d.format1IndexKey(user)), from(d.indexKey(user)))
 	})
@@ -123,7 +143,7 @@ func (d *db) leave(ctx context.Context, user string, ids ...string) error {
 
 // entries returns the IDs in a user's index. Some of their sessions may have ended.
 func (d *db) entries(ctx context.Context, user string) ([]string, error) {
-	return rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) ([]string, error) {
+	return rediscall.Retry(ctx, d.crossSlot.calls, d.indexKey(user), func(ctx context.Context) ([]string, error) {
 		return d.readIndexes(ctx, user)
 	})
 }
@@ -134,7 +154,7 @@ func (d *db) entriesAndCutoff(ctx context.Context, user string) (ids []string, c
 		ids    []string
 		cutoff int64
 	}
-	r, err := rediscall.Retry(ctx, d.Client, d.indexKey(user), func(ctx context.Context) (reply, error) {
+	r, err := rediscall.Retry(ctx, d.crossSlot.calls, d.indexKey(user), func(ctx context.Context) (reply, error) {
 		now, revoked := eval(ctx, nowSource, d.indexKey(user)), d.cutoffsCommand(ctx, user, sessionfmt.FieldAll)
 		ids, err := d.readIndexes(ctx, user, now, revoked)
 		return reply{ids, parseCutoffs(revoked).next(now.Val())}, err
@@ -148,11 +168,14 @@ type revocation struct {
 	except []string
 }
 
-// A target is a session that is to end if the field with the given tag still holds its user.
-type target struct{ id, tag string }
+// A target is a session that is to end if it meets a condition.
+type target struct {
+	id string
+	condition
+}
 
-// anyUser is the tag of a target that ends in any case.
-const anyUser = ""
+// A condition requires a field of a session to have a value. The zero condition is always met.
+type condition struct{ field, value string }
 
 // An endResult has the IDs of the targets that existed.
 type endResult struct{ ended, spared []string }
@@ -163,11 +186,15 @@ func (d *db) end(ctx context.Context, user string, targets []target, rev *revoca
 	if len(targets) > 0 {
 		key = d.key(targets[0].id)
 	}
+	b := d.crossSlot
+	if len(targets) == 1 && rev == nil {
+		b = d.oneSlot
+	}
 	executed := make([]bool, len(targets)) // an attempt may have ended the target, so a later one finds nothing
-	return rediscall.Retry(ctx, d.Client, key, func(ctx context.Context) (result endResult, err error) {
+	return rediscall.Retry(ctx, b.calls, key, func(ctx context.Context) (result endResult, err error) {
 		cmds := make([]redis.Cmder, len(targets), len(targets)+1)
 		for i, t := range targets {
-			cmds[i] = eval(ctx, endSource, d.key(t.id), t.tag, rediscall.Secret(user))
+			cmds[i] = eval(ctx, endSource, d.key(t.id), t.field, rediscall.Secret(t.value))
 		}
 		if rev != nil {
 			// By then each session has been renewed or has expired, even a remembered one. Another Store

@@ -84,7 +84,7 @@ func (s *Store[T]) Destroy(ctx context.Context, id string) error {
 		return nil
 	}
 	if err == nil {
-		err = s.end(ctx, r)
+		err = s.end(ctx, r, &credentials{anyUser: true})
 	}
 	return wrap("destroy", s.db.key(id), err)
 }

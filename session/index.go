@@ -34,6 +34,7 @@ func (s *Store[T]) List(ctx context.Context, user string) ([]*Session[T], error)
 	var list []*Session[T]
 	for _, r := range found {
 		if sess, err := s.session(r, sent); err == nil { // otherwise it no longer fits T
+			*sess.own.creds = credentials{user: user}
 			list = append(list, sess)
 		}
 	}
@@ -66,7 +67,8 @@ func (s *Store[T]) updateAll(ctx context.Context, user string, fn func(*T) error
 	var failed, stopped error
 	for _, id := range ids {
 		sess := newSession(s, record{id: id})
-		err := s.update(ctx, sess, user, func(data *T) error {
+		*sess.own.creds = credentials{user: user}
+		err := s.update(ctx, sess, func(data *T) error {
 			stopped = fn(data)
 			return stopped
 		})

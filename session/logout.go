@@ -55,7 +55,7 @@ func (s *Store[T]) endAll(ctx context.Context, user string, except []string) (in
 func (s *Store[T]) endThose(ctx context.Context, kind EventKind, user string, ids []string, rev *revocation) (int, error) {
 	targets := make([]target, len(ids))
 	for i, id := range ids {
-		targets[i] = target{id, s.opts.UserField}
+		targets[i] = target{id, condition{s.opts.UserField, user}}
 	}
 	result, err := s.db.end(ctx, user, targets, rev)
 	if len(result.spared) > 0 {
@@ -75,7 +75,7 @@ func (s *Store[T]) endRetagged(ctx context.Context, user string, ids []string) (
 	var targets []target
 	for _, r := range found {
 		if tag := s.schema.tagOf(r, user); tag != "" {
-			targets = append(targets, target{r.id, tag})
+			targets = append(targets, target{r.id, condition{tag, user}})
 		}
 	}
 	if err != nil || len(targets) == 0 {
@@ -85,10 +85,29 @@ func (s *Store[T]) endRetagged(ctx context.Context, user string, ids []string) (
 	return result.ended, err
 }
 
-// end ends one session, whoever it belongs to by now.
-func (s *Store[T]) end(ctx context.Context, r record) error {
-	ended, err := s.remove(ctx, r, anyUser)
-	s.observe(ctx, Ended, r.owner.user, ended...)
+// end ends one session for the holder of c. If a login has given the session to another user since r was
+// read, the session that c stands for no longer exists, and end does nothing.
+func (s *Store[T]) end(ctx context.Context, r record, c *credentials) error {
+	var unchanged condition
+	switch {
+	case c.token != "":
+		unchanged = condition{sessionfmt.FieldSecret, hashSecret(c.secret())}
+	case !c.anyUser:
+		unchanged = condition{s.opts.UserField, c.user}
+	}
+	result, err := s.remove(ctx, r, unchanged)
+	if len(result.spared) > 0 {
+		r, err = s.readAuthorized(ctx, r.id, c)
+		if errors.Is(err, ErrNotFound) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		// No condition this time, or a thief could escape the logout by rotating the token again and again.
+		result, err = s.remove(ctx, r, condition{})
+	}
+	s.observe(ctx, Ended, r.owner.user, result.ended...)
 	return err
 }
 
@@ -130,18 +149,18 @@ func (s *Store[T]) checkRevocation(ctx context.Context, r record) (since int64, 
 // endRevoked ends a session that EndAll has missed, and returns ErrNotFound. After a failure, the
 // next renewal tries again.
 func (s *Store[T]) endRevoked(ctx context.Context, r record) error {
-	ended, err := s.remove(ctx, r, r.owner.tag)
-	s.observe(ctx, Ended, r.owner.user, ended...)
+	result, err := s.remove(ctx, r, condition{r.owner.tag, r.owner.user})
+	s.observe(ctx, Ended, r.owner.user, result.ended...)
 	s.report(ctx, "end revoked", r.owner.user, r.id, err)
 	return ErrNotFound
 }
 
-// remove deletes a session and its entry without an event. The tag is that of a target.
-func (s *Store[T]) remove(ctx context.Context, r record, tag string) (ended []string, err error) {
+// remove deletes a session that meets cond, and its index entry. It emits no event.
+func (s *Store[T]) remove(ctx context.Context, r record, cond condition) (endResult, error) {
 	user := r.owner.user
-	result, err := s.db.end(ctx, user, []target{{r.id, tag}}, nil)
-	if err == nil && user != "" {
+	result, err := s.db.end(ctx, user, []target{{r.id, cond}}, nil)
+	if err == nil && user != "" && len(result.spared) == 0 {
 		s.report(ctx, "leave index", user, r.id, s.db.leave(ctx, user, r.id))
 	}
-	return result.ended, err
+	return result, err
 }

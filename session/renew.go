@@ -56,7 +56,7 @@ func (s *Store[T]) tryRenewal(ctx context.Context, sess *Session[T], began time.
 
 // touch renews a session. It reads the session first, because an old copy may show a former user.
 func (s *Store[T]) touch(ctx context.Context, sess *Session[T]) error {
-	r, err := s.db.read(ctx, sess.own.id)
+	r, err := s.readAuthorized(ctx, sess.own.id, sess.own.creds)
 	if err != nil {
 		return err
 	}

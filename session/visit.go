@@ -20,12 +20,12 @@ type visit[T any] struct {
 	passive  atomic.Bool // loading does not renew
 	starting sync.Mutex  // held by GetOrStart, so that a request starts one session
 
-	mu       sync.Mutex
+	mu       loadLock
 	loaded   bool
 	sess     *Session[T] // nil if there is none
 	failed   error       // of the last attempt to load it
 	failedAt time.Time
-	first    loading // the context of the first load, which so costs no allocation
+	first    loadContext // the context of the first load, which so costs no allocation
 }
 
 // Value returns the visit itself for its Manager.
@@ -56,31 +56,13 @@ func (m *Manager[T]) visitOf(r *http.Request) *visit[T] {
 	return &visit[T]{Context: r.Context(), manager: m, request: r}
 }
 
-// A loading is the context of a load, which holds the mutex of its visit. An Observer, a log handler
-// or a hook may pass this context to Get, which must wait neither for that mutex nor for that of
-// another Manager, whose load may be waiting for this one.
-type loading struct{ context.Context }
-
-type loadingKey struct{}
-
-// Value returns l itself for loadingKey.
-func (l *loading) Value(key any) any {
-	if key == (loadingKey{}) {
-		return l
-	}
-	return l.Context.Value(key)
-}
-
-// String returns a name, for the same reason as that of a visit.
-func (l *loading) String() string { return "session.Get" }
-
 // markLoading returns the context for a load. The caller holds v.mu.
 func (v *visit[T]) markLoading(ctx context.Context) context.Context {
 	l := &v.first
 	if l.Context != nil { // an abandoned command of the first load may still read its context
-		l = new(loading)
+		l = new(loadContext)
 	}
-	l.Context = ctx
+	l.Context, l.lock = ctx, &v.mu
 	return l
 }
 
@@ -89,11 +71,10 @@ var errLoading = errors.New("session: get: the session is still being loaded")
 func (m *Manager[T]) get(ctx context.Context, v *visit[T]) (*Session[T], error) {
 	var waitingSince time.Time
 	if !v.mu.TryLock() {
-		if ctx.Value(loadingKey{}) != nil {
+		waitingSince = time.Now()
+		if !v.mu.lockUnlessDeadlock(ctx) {
 			return nil, errLoading
 		}
-		waitingSince = time.Now()
-		v.mu.Lock()
 	}
 	defer v.mu.Unlock()
 	if !v.loaded {
@@ -136,22 +117,28 @@ func (m *Manager[T]) load(ctx context.Context, v *visit[T]) error {
 	return nil
 }
 
+// A presentedSession is a stored session with the credentials that a request has for it.
+type presentedSession struct {
+	record
+	creds *credentials
+}
+
 // presented returns the sessions that a request can open, even those whose data no longer fits T.
-func (m *Manager[T]) presented(ctx context.Context, v *visit[T]) ([]record, error) {
-	var found []record
+func (m *Manager[T]) presented(ctx context.Context, v *visit[T]) ([]presentedSession, error) {
+	var found []presentedSession
 	v.mu.Lock()
 	if v.sess != nil { // another request may have replaced its token since it was loaded
-		found = append(found, v.sess.own.record)
+		found = append(found, presentedSession{v.sess.own.record, v.sess.own.creds})
 	}
 	v.mu.Unlock()
 	for _, token := range m.appendTokens(nil, v.request) {
 		id, _, _ := splitToken(token)
-		if slices.ContainsFunc(found, func(r record) bool { return r.id == id }) {
+		if slices.ContainsFunc(found, func(p presentedSession) bool { return p.id == id }) {
 			continue
 		}
 		r, err := m.store.open(ctx, token)
 		if err == nil {
-			found = append(found, r)
+			found = append(found, presentedSession{r, new(tokenCredentials(token, r.owner.user))})
 		} else if !errors.Is(err, ErrNotFound) {
 			return nil, err
 		}

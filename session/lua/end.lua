@@ -1,8 +1,8 @@
 -- end.lua ends a session.
 --
 -- KEYS[1]  the session
--- ARGV[1]  the field that identifies its user, or '' to end it in any case
--- ARGV[2]  the user that this field must hold
+-- ARGV[1]  a field, such as that of the user or the secret, or '' to end the session in any case
+-- ARGV[2]  the value that this field must hold
 --
 -- Returns 1, 0 if the session does not exist, or -1 if the field holds something else.
 local own = redis.call('HMGET', KEYS[1], '_v', ARGV[1])
