@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -182,5 +183,31 @@ func TestOldCallsDoNotReopenTheBreaker(t *testing.T) {
 		redistest.Sleep(roundTrip)
 		require.EqualValues(t, 1, probes.Load())
 		require.True(t, take(t, l, "u", 1).Allowed)
+	})
+}
+
+// onlyUsersServerWorks is a cluster in which all keys but those of one user lie on a primary that hangs.
+type onlyUsersServerWorks struct{ masters }
+
+func (m onlyUsersServerWorks) Process(ctx context.Context, cmd redis.Cmder) error {
+	if strings.Contains(cmd.String(), ":fine:") {
+		return m.healthy.Process(ctx, cmd)
+	}
+	return m.sick.Process(ctx, cmd)
+}
+
+// A new fixed window needs the time of Redis, and must not depend on another primary for it.
+func TestFixedWindowAsksItsOwnPrimaryForTheTime(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		m := masters{sick: &faulty{Client: s.Client(t, obeys)}, healthy: &faulty{Client: s.Client(t, obeys)}}
+		m.sick.set(m.sick.replyTime(never))
+		l := must(t)(ratelimit.NewFixedWindow(onlyUsersServerWorks{m}, "x", ratelimit.PerMinute(5), nil))
+		for range 3 { // The estimate of the time expires after a minute.
+			took, err := takes(ctx, l, "fine")
+			require.NoError(t, err)
+			require.Zero(t, took)
+			time.Sleep(2 * time.Minute)
+		}
 	})
 }

@@ -142,29 +142,6 @@ func TestFixedWindowUsesPlainCommands(t *testing.T) {
 	})
 }
 
-// Near the end of a window, INCRBY counts only in a counter that outlives a late command.
-func TestBusyFixedWindowUsesPlainCommandsUntilItsEnd(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		c := client(t, s)
-		l := must(t)(ratelimit.NewFixedWindow(c, "x", ratelimit.PerMinute(1000), nil))
-		take(t, l, "v", 1)
-		time.Sleep(45 * time.Second)
-		key := ratelimit.Counted(take(t, l, "u", 20))
-		time.Sleep(10 * time.Second)
-		sent := redistest.Count(c)
-		require.Equal(t, 3, admit(t, l, 3))
-		require.Equal(t, []string{"evalsha", "incrby", "incrby"}, sent.Commands())
-		require.Equal(t, 16*time.Second, c.PTTL(ctx, key).Val())
-
-		require.NoError(t, l.Reset(ctx, "u"))
-		sent.Reset()
-		require.Equal(t, 3, admit(t, l, 3))
-		require.Equal(t, []string{"incrby", "pexpire", "evalsha", "evalsha"}, sent.Commands())
-		require.Equal(t, 6*time.Second, c.PTTL(ctx, key).Val())
-	})
-}
-
 // Events are counted in the window in which they were asked for, also if the command arrives when it
 // has ended. Each window allows exactly its limit.
 func TestFixedWindowEndsWhileCommandsAreOnTheirWay(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// recent remembers which counters of fixed windows were below their limit a moment ago. It may be
-// wrong: that costs round trips, but no event.
+// recent remembers the counters of fixed windows for which a plain INCRBY will probably do. A stale
+// entry costs round trips, but never a wrong decision.
 //
 // It is a set-associative cache, so that keys whose hashes collide do not displace each other.
 type recent struct {
@@ -20,10 +20,11 @@ type recentGroup [8]atomic.Uint32
 
 func newRecent() *recent { return &recent{seed: maphash.MakeSeed()} }
 
-// group tells the end of a window from the rest, because what was learned earlier does not hold there.
-func (r *recent) group(key string, isLate bool) (group *recentGroup, hash uint32) {
-	sum := maphash.String(r.seed, key)
-	if isLate {
+// group returns the group and the hash of a counter. Near the end of its window a counter has another
+// hash, because INCRBY then needs an extended TTL, and an earlier entry does not prove that.
+func (r *recent) group(c fixedCounter) (group *recentGroup, hash uint32) {
+	sum := maphash.String(r.seed, c.key)
+	if c.isNearEnd() {
 		sum = ^sum
 	}
 	return &r.groups[sum%uint64(len(r.groups))], uint32(sum>>32) | 1
@@ -38,22 +39,29 @@ func (g *recentGroup) has(hash uint32) bool {
 	return false
 }
 
-func (r *recent) hasRoom(key string, isLate bool) bool {
-	group, hash := r.group(key, isLate)
+func (r *recent) has(c fixedCounter) bool {
+	group, hash := r.group(c)
 	return group.has(hash)
 }
 
-func (r *recent) set(key string, isLate, hasRoom bool) {
-	group, hash := r.group(key, isLate)
-	switch known := group.has(hash); {
-	case hasRoom && !known:
-		for i := 0; i < len(group) && hash != 0; i++ { // the oldest drops out
-			hash = group[i].Swap(hash)
-		}
-	case !hasRoom && known:
-		for i := range group { // concurrent calls may have added it twice
-			group[i].CompareAndSwap(hash, 0)
-		}
+// add puts a counter first in its group. If the group is full, the oldest entry drops out.
+func (r *recent) add(c fixedCounter) {
+	group, hash := r.group(c)
+	if group.has(hash) {
+		return
+	}
+	for i := 0; i < len(group) && hash != 0; i++ {
+		hash = group[i].Swap(hash)
+	}
+}
+
+func (r *recent) remove(c fixedCounter) {
+	group, hash := r.group(c)
+	if !group.has(hash) {
+		return
+	}
+	for i := range group { // Concurrent calls may have added it twice.
+		group[i].CompareAndSwap(hash, 0)
 	}
 }
 

@@ -4,10 +4,14 @@
 -- KEYS[2]  a marker that waiters have gone on to the next window; absent if that is too far away
 -- ARGV[1]  n
 -- ARGV[2]  the limit
--- ARGV[3]  how long a counter lives that has no TTL, in milliseconds
+-- ARGV[3]  the counter's TTL in milliseconds: the rest of the window, plus SLACK
 -- ARGV[4]  "peek" to change nothing, "wait" if the caller goes on to the next window, or absent
 --
 -- Returns the count if the events fit. Otherwise the count, and 1 if the marker exists or else 0.
+
+-- fixedcounter.go has these constants too, and explains why a busy counter lives longer.
+local SLACK, LATE_MARGIN, BUSY_EVENTS = 1000, 10000, 16
+
 local n, ttl, mode, value = ARGV[1] + 0, ARGV[3], ARGV[4], redis.call('GET', KEYS[1])
 if not value then
   if mode == 'peek' then return 0 end
@@ -21,8 +25,8 @@ local used = value + 0
 if used + n <= ARGV[2] + 0 then
   if mode == 'peek' then return used end
   used = redis.call('INCRBY', KEYS[1], ARGV[1]) -- A full Redis refuses only a script's first write.
-  if used >= 16 and ttl + 0 <= 11000 then -- A busy counter near its end outlives an INCRBY that comes late.
-    redis.call('PEXPIRE', KEYS[1], ttl + 10000)
+  if used >= BUSY_EVENTS and ttl - SLACK <= LATE_MARGIN then -- The counter is busy, and its window is near the end.
+    redis.call('PEXPIRE', KEYS[1], ttl + LATE_MARGIN)
   else
     redis.call('PEXPIRE', KEYS[1], ttl, 'NX')
   end
