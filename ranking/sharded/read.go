@@ -244,13 +244,13 @@ func pipeline[C redis.Cmder](ctx context.Context, b *Leaderboard, commands func(
 		cmds     []C
 		recorded layout
 	}
-	r, err := rediscall.Retry(ctx, b.client, b.key, func(ctx context.Context) (replies, error) {
+	r, err := rediscall.Retry(ctx, b.fanOut, b.key, func(ctx context.Context) (replies, error) {
 		typed, marker := commands(ctx), redis.NewStringCmd(ctx, "get", b.marker)
 		cmds := append(make([]redis.Cmder, 0, len(typed)+1), marker)
 		for _, cmd := range typed {
 			cmds = append(cmds, cmd)
 		}
-		if err := b.client.Pipelined(ctx, cmds...); err != nil && !errors.Is(err, redis.Nil) {
+		if err := b.fanOut.Pipelined(ctx, cmds...); err != nil && !errors.Is(err, redis.Nil) {
 			return replies{}, err
 		}
 		for _, cmd := range cmds {

@@ -34,7 +34,8 @@ type Options struct {
 // ranking.Competition. Its methods work like those of ranking.Leaderboard. It is safe for
 // concurrent use.
 type Leaderboard struct {
-	client  *rediscall.Client
+	client  *rediscall.Client // for calls to the server of the marker
+	fanOut  *rediscall.Client // for pipelines to all servers
 	name    string
 	key     string // for errors
 	marker  string // the key that has the number of shards
@@ -77,8 +78,14 @@ func newLeaderboard(client redispatterns.Client, name string, shards int, opts *
 	if err != nil {
 		return nil, err
 	}
+	// A Client limits the abandoned calls to each server. A pipeline hangs if any server does, so it must
+	// not count against the server of the marker, which may be healthy.
+	fanOut, err := rediscall.NewClient(client, cmp.Or(o.Timeout, defaultTimeout))
+	if err != nil {
+		return nil, err
+	}
 	b := &Leaderboard{
-		client: c, name: name, key: o.Prefix + name, marker: rediskey.Companion(o.Prefix, "shards", name), options: o,
+		client: c, fanOut: fanOut, name: name, key: o.Prefix + name, marker: rediskey.Companion(o.Prefix, "shards", name), options: o,
 	}
 	for _, prefix := range b.prefixes(shards) {
 		board, err := ranking.New(client, name, &ranking.Options{
