@@ -1,6 +1,7 @@
 package ranking_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -625,12 +626,16 @@ func ExampleWindows_Remove() {
 	// Output: 1. alice 10
 }
 
-// awardPrizes pays the top three of each of the last four weeks whose ranks are final.
-func awardPrizes(ctx context.Context, scores *ranking.Windows, now time.Time, pay func(week string, winners []ranking.Entry) error) error {
+// awardPrizes pays the top three of each of the last four weeks whose ranks are final. The Window must be
+// the one that was passed to NewWindows.
+func awardPrizes(ctx context.Context, scores *ranking.Windows, weekly ranking.Window, now time.Time, pay func(week string, winners []ranking.Entry) error) error {
+	today := noonOf(weekly, now.Add(-weekly.Late-5*time.Minute)) // wait for late scores
+	weekStart := *cmp.Or(weekly.WeekStart, new(time.Monday))
+	thisWeek := today.AddDate(0, 0, -int(today.Weekday()+7-weekStart)%7)
 	for ago := range 4 { // as many weeks as are kept
-		at := now.UTC().AddDate(0, 0, -7*ago).Add(-5 * time.Minute) // longer than Window.Late
+		nextWeek := thisWeek.AddDate(0, 0, -7*ago)
 		var winners []ranking.Entry
-		for e, err := range scores.BoardBefore(ranking.Weekly, at).All(ctx) {
+		for e, err := range scores.BoardBefore(ranking.Weekly, nextWeek.Add(weekly.DayStart)).All(ctx) {
 			if err != nil {
 				return err
 			}
@@ -642,7 +647,7 @@ func awardPrizes(ctx context.Context, scores *ranking.Windows, now time.Time, pa
 		if len(winners) == 0 {
 			continue
 		}
-		year, week := at.AddDate(0, 0, -7).ISOWeek()
+		year, week := nextWeek.AddDate(0, 0, -7).ISOWeek()
 		if err := pay(fmt.Sprintf("%d-W%02d", year, week), winners); err != nil {
 			return err
 		}
@@ -650,19 +655,32 @@ func awardPrizes(ctx context.Context, scores *ranking.Windows, now time.Time, pa
 	return nil
 }
 
+// noonOf returns noon of the local date that t counts toward. Unlike t, it is safe to step across
+// daylight saving changes.
+func noonOf(w ranking.Window, t time.Time) time.Time {
+	t = t.In(cmp.Or(w.Location, time.UTC))
+	_, offset := t.Zone()
+	y, m, d := t.UTC().Add(time.Duration(offset)*time.Second - w.DayStart).Date()
+	return time.Date(y, m, d, 12, 0, 0, 0, t.Location())
+}
+
 // The job that pays weekly prizes has been down for a while. It catches up, and a second run pays nothing.
 func ExampleWindows_BoardBefore() {
 	rdb := memredis.New() // in production: redispatterns.Connect
 	defer rdb.Close()
 	ctx := context.Background()
-	const fourWeeks = 28 * 24 * time.Hour
-	scores, err := ranking.NewWindows(rdb, "contest", []ranking.Window{
-		{Period: ranking.Weekly, Keep: fourWeeks, Late: fourWeeks}, // Late only lets this example write the past
-	}, &ranking.Options{Ties: ranking.Competition})
+	tokyo, err := time.LoadLocation("Asia/Tokyo")
 	if err != nil {
 		log.Fatal(err)
 	}
-	played := time.Now().AddDate(0, 0, -15)
+	daily := ranking.Window{Period: ranking.Daily, Location: tokyo, DayStart: 5 * time.Hour, Keep: 7 * 24 * time.Hour}
+	weekly := ranking.Window{Period: ranking.Weekly, Location: tokyo, DayStart: 5 * time.Hour, Keep: 28 * 24 * time.Hour}
+	scores, err := ranking.NewWindows(rdb, "{arcade}", []ranking.Window{daily, weekly, {Period: ranking.AllTime}},
+		&ranking.Options{Ties: ranking.Competition})
+	if err != nil {
+		log.Fatal(err)
+	}
+	played := time.Now()
 	for player, points := range map[string]float64{"alice": 90, "bob": 70, "carol": 70, "dave": 20} {
 		if _, err := scores.Increment(ctx, played, player, points); err != nil {
 			log.Fatal(err)
@@ -679,8 +697,9 @@ func ExampleWindows_BoardBefore() {
 		}
 		return nil
 	}
+	now := played.AddDate(0, 0, 15) // in production: time.Now()
 	for range 2 {
-		if err := awardPrizes(ctx, scores, time.Now(), pay); err != nil {
+		if err := awardPrizes(ctx, scores, weekly, now, pay); err != nil {
 			log.Fatal(err)
 		}
 	}
