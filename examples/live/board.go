@@ -57,10 +57,11 @@ func newBoard(client *redis.Client, h *hub) (*board, error) {
 	for name, ties := range map[string]ranking.Ties{
 		"ordinal": ranking.ByName, "competition": ranking.Competition,
 	} {
-		var err error
-		if b.ties[name], err = ranking.New(client, "live", &ranking.Options{Ties: ties, TTL: time.Hour}); err != nil {
+		scores, err := ranking.New(client, "live", &ranking.Options{Ties: ties, TTL: time.Hour})
+		if err != nil {
 			return nil, err
 		}
+		b.ties[name] = scores
 	}
 	return b, nil
 }
@@ -113,7 +114,8 @@ func ignore(ctx context.Context, err error) error {
 
 // score adds to a player's score, and shows the board.
 func (b *board) score(ctx context.Context, player string, delta float64) (row, error) {
-	update, err := b.now().Increment(ctx, member+player, delta)
+	scores := b.now()
+	update, err := scores.Increment(ctx, member+player, delta)
 	if err != nil {
 		return row{}, err
 	}
@@ -131,7 +133,8 @@ func (b *board) tell(ctx context.Context) error {
 	b.mu.Lock()
 	chosen, arrive, last := b.chosen, !b.stopped, b.last
 	b.mu.Unlock()
-	all, err := b.ties[chosen].Top(ctx, maxPlayers)
+	scores := b.ties[chosen]
+	all, err := scores.Top(ctx, maxPlayers)
 	if err != nil {
 		return err
 	}
@@ -156,7 +159,8 @@ func (b *board) tell(ctx context.Context) error {
 func (b *board) around(ctx context.Context, player string) (any, error) {
 	rows := []row{}
 	const shown = 5 // also near the end of the board
-	entries, err := b.now().Around(ctx, member+player, shown-1, shown-1)
+	scores := b.now()
+	entries, err := scores.Around(ctx, member+player, shown-1, shown-1)
 	if err != nil && !errors.Is(err, ranking.ErrNotFound) {
 		return nil, err
 	}
@@ -165,7 +169,7 @@ func (b *board) around(ctx context.Context, player string) (any, error) {
 	for _, e := range entries[first:min(first+shown, len(entries))] {
 		rows = append(rows, rowOf(e))
 	}
-	total, err := b.now().Count(ctx)
+	total, err := scores.Count(ctx)
 	return map[string]any{"player": player, "rows": rows, "total": total}, err
 }
 

@@ -35,10 +35,11 @@ const (
 )
 
 func newLimits(client *redis.Client, h *hub) (*limits, error) {
-	l := &limits{client: client, hub: h, limit: ratelimit.Limit{Events: 10, Per: 10 * time.Second}}
-	fixed, errFixed := ratelimit.NewFixedWindow(client, "live-fixed", l.limit, &ratelimit.Options{Timeout: patience})
-	sliding, errSliding := ratelimit.NewSlidingWindow(client, "live-sliding", l.limit, &ratelimit.Options{Timeout: patience})
-	bucket, errBucket := ratelimit.NewTokenBucket(client, "live-bucket", l.limit, &ratelimit.Options{Timeout: patience})
+	limit := ratelimit.Limit{Events: 10, Per: 10 * time.Second}
+	l := &limits{client: client, hub: h, limit: limit}
+	fixed, errFixed := ratelimit.NewFixedWindow(client, "live-fixed", limit, &ratelimit.Options{Timeout: patience})
+	sliding, errSliding := ratelimit.NewSlidingWindow(client, "live-sliding", limit, &ratelimit.Options{Timeout: patience})
+	bucket, errBucket := ratelimit.NewTokenBucket(client, "live-bucket", limit, &ratelimit.Options{Timeout: patience})
 	l.ways = []way{
 		{"fixed", fixed, func(now time.Time) string {
 			return "ratelimit:live-fixed:" + visitor + ":" + now.UTC().Truncate(l.limit.Per).Format("2006-01-02T15:04:05") + "/10s"

@@ -257,7 +257,7 @@ func TestPage(t *testing.T) {
 	require.Equal(t, http.StatusOK, page.Status)
 	require.Contains(t, page.Header.Get("Content-Security-Policy"), "default-src 'none'")
 	require.NotContains(t, page.Header.Get("Content-Security-Policy"), "unsafe")
-	require.NotRegexp(t, `(?i)https?://|<script>|<style|\son\w+=|\sstyle=`, page.Body, "everything comes from this server, and nothing is inline")
+	require.NotRegexp(t, `(?i)https?://|<script>|<style|\son\w+=|\sstyle=`, guideLink.ReplaceAllString(page.Body.(string), ""), "everything comes from this server, and nothing is inline")
 	for _, file := range []string{"style.css", "live.js", "page.js", "sessions.js", "limits.js", "ranking.js", "locks.js", "icon.svg"} {
 		got := apptest.Call(t, "GET", url+"/"+file, "")
 		require.Equal(t, http.StatusOK, got.Status, file)

@@ -54,8 +54,8 @@ func newServers(client *redis.Client, h *hub) (*servers, error) {
 		return nil, err
 	}
 	for _, name := range []string{"A", "B"} {
-		own := app.Another(client.Options())
-		store, err := session.New[user](own, &session.Options{Timeout: patience})
+		rdb := app.Another(client.Options())
+		store, err := session.New[user](rdb, &session.Options{Timeout: patience})
 		if err != nil {
 			return nil, err
 		}
@@ -64,7 +64,7 @@ func newServers(client *redis.Client, h *hub) (*servers, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.all[name] = &server{name: name, client: own, sessions: manager, told: s.tell}
+		s.all[name] = &server{name: name, client: rdb, sessions: manager, told: s.tell}
 	}
 	s.proxy = &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {

@@ -36,18 +36,18 @@ type workers struct {
 }
 
 // kinds are the locks that the workers can compete for. All have the same name and one queue.
-var kinds = map[string]func(locks *lock.Locker, worker int) (acquire lock.AcquireFunc, writes bool){
-	"mutex": func(locks *lock.Locker, _ int) (lock.AcquireFunc, bool) {
-		return locks.Mutex(resource).Lock, true
+var kinds = map[string]func(locker *lock.Locker, worker int) (acquire lock.AcquireFunc, writes bool){
+	"mutex": func(locker *lock.Locker, _ int) (lock.AcquireFunc, bool) {
+		return locker.Mutex(resource).Lock, true
 	},
-	"readers": func(locks *lock.Locker, worker int) (lock.AcquireFunc, bool) {
+	"readers": func(locker *lock.Locker, worker int) (lock.AcquireFunc, bool) {
 		if worker == 1 {
-			return locks.RWMutex(resource).Lock, true
+			return locker.RWMutex(resource).Lock, true
 		}
-		return locks.RWMutex(resource).RLock, false
+		return locker.RWMutex(resource).RLock, false
 	},
-	"permits": func(locks *lock.Locker, _ int) (lock.AcquireFunc, bool) {
-		return locks.Semaphore(resource, 2).Acquire, false
+	"permits": func(locker *lock.Locker, _ int) (lock.AcquireFunc, bool) {
+		return locker.Semaphore(resource, 2).Acquire, false
 	},
 }
 
@@ -281,14 +281,14 @@ func (o *worker) resume() {
 }
 
 // live is the main loop of the process. It returns when the process is killed.
-func (o *worker) live(ctx context.Context, gate *gate, locks *lock.Locker) {
+func (o *worker) live(ctx context.Context, gate *gate, locker *lock.Locker) {
 	for {
 		o.says(gate, "idle", 0)
 		if o.workers.hub.wait(ctx, time.Duration(600+rand.IntN(1500))*time.Millisecond) != nil || gate.pass(ctx) != nil {
 			return
 		}
 		o.says(gate, "waiting", 0)
-		acquire, writes := kinds[o.workers.kind.Load().(string)](locks, o.n)
+		acquire, writes := kinds[o.workers.kind.Load().(string)](locker, o.n)
 		lease, err := acquire(ctx)
 		if ctx.Err() != nil {
 			return

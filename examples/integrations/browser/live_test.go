@@ -32,7 +32,7 @@ func TestSessionOutlivesServer(t *testing.T) {
 	p.click(`#logout`)
 	p.eventually(`text("#result").includes("logged out") && text("#session-key") === "no session"`)
 	p.click(`[data-server=B] button`)
-	p.eventually(`text("#result").includes("I do not know you") && marked("sessions").startsWith("Log in")`)
+	p.eventually(`text("#result").includes("not logged in") && marked("sessions").startsWith("Log in")`)
 	p.click(`#login button[value=B]`)
 	p.eventually(`text("#result") === "Server B: you are tanaka, visit 1."`)
 }
@@ -51,7 +51,7 @@ func TestInputIsText(t *testing.T) {
 func TestBurstAtWindowEdge(t *testing.T) {
 	p := open(t, serve(t), 1280, 900, "light")
 	p.eventually(`text("#limits .next").startsWith("In ")`) // the page begins by itself
-	for !value[bool](p, `text("[data-way=fixed] .most") === "20 in 10 s"`) {
+	for !value[bool](p, `text("[data-way=fixed] .most") === "peak: 20 in 10 s"`) {
 		p.burstAtEdge() // again, if the machine was late for the edge
 	}
 	p.picture("edge.png")
@@ -77,14 +77,14 @@ func (p *page) burstAtEdge() {
 func TestScoresAreRanked(t *testing.T) {
 	p := open(t, serve(t), 1280, 900, "light")
 	p.click(`#arrive`)
-	p.eventually(`text("#arrive") === "Let scores arrive"`)
+	p.eventually(`text("#arrive") === "Resume scores"`)
 	p.fill(`#player`, "zoe")
 	p.click(`#scoring button[value="100"]`)
-	p.eventually(`text("#around-title") === "Around zoe, of 17" && row("#around", 5)[1] === "zoe"`)
+	p.eventually(`text("#around-title") === "Near zoe (17 players)" && row("#around", 5)[1] === "zoe"`)
 	p.fill(`#player`, "daiki")
 	p.click(`#ties`) // leaves the field
-	p.eventually(`text("#around-title") === "Around daiki, of 17"`)
-	for !value[bool](p, `/number 1[,.]/.test(text("#climbed"))`) {
+	p.eventually(`text("#around-title") === "Near daiki (17 players)"`)
+	for !value[bool](p, `/rank 1[,.]/.test(text("#climbed"))`) {
 		score := value[string](p, `$("#around .me").children[2].textContent`)
 		p.click(`#scoring button[value="100"]`)
 		p.eventually(fmt.Sprintf(`$("#around .me").children[2].textContent !== %q`, score))
@@ -101,7 +101,7 @@ func TestScoresAreRanked(t *testing.T) {
 func TestTiesRankAsChosen(t *testing.T) {
 	p := open(t, serve(t), 1280, 900, "light")
 	p.click(`#arrive`)
-	p.eventually(`text("#arrive") === "Let scores arrive"`)
+	p.eventually(`text("#arrive") === "Resume scores"`)
 	p.do(setSelect(`#ties`, "competition"))
 	p.eventually(`(() => { const rows = [...$("#top").children].map((_, i) => row("#top", i + 1));
 		return rows.every((r, i) => !i || (r[0] === rows[i - 1][0]) === (r[2] === rows[i - 1][2])) })()`)

@@ -19,7 +19,7 @@ const heights = `[...document.querySelectorAll(".panel")].map(p => Math.round(p.
 // TestLooks checks that the page fits each width, and that events do not move other parts.
 func TestLooks(t *testing.T) {
 	url := serve(t)
-	for _, width := range []int64{360, 820, 1440, 1600} {
+	for _, width := range []int64{360, 390, 820, 1440, 1600} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			p := open(t, url, width, 900, "light")
 			p.eventually(`$("#around").children.length === 5`)

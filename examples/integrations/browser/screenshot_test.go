@@ -18,10 +18,16 @@ func TestScreenshot(t *testing.T) {
 	p.click(`[data-server=A] button:last-child`)
 	p.click(`[data-server=B] button`)
 	p.eventually(`field("last_server") === "B"`)
+	p.click(`#arrive`) // no later score may contradict the result of the click
+	p.eventually(`text("#arrive") === "Resume scores"`)
 	p.holderIsPausedTooLong()
 	p.burstAtEdge()
-	p.click(`#arrive`)
-	p.eventually(`text("#arrive") === "Let scores arrive" && document.getAnimations().length === 0`)
+	for !value[bool](p, `text("[data-way=fixed] .most") === "peak: 20 in 10 s"`) {
+		p.burstAtEdge() // again, if the machine was late for the edge
+	}
+	p.click(`#scoring button[value="100"]`)
+	p.eventually(`text("#last").includes("aoi +100") && text("#climbed").includes("rank " + $("#around .me b").textContent) &&
+		document.getAnimations().length === 0`)
 	png, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file, png, 0o644))

@@ -2,6 +2,8 @@ import { $, el, listen, next, now, post, timeline } from "./page.js";
 
 const events = 10, per = 10_000, past = 22_000, future = 6_000;
 const ways = { fixed: "Fixed window", sliding: "Sliding window", bucket: "Token bucket" };
+// The most that each algorithm can allow in 10 seconds. A full bucket refills while it is being emptied.
+const worst = { fixed: 2 * events, sliding: events, bucket: 2 * events - 1 };
 let edge = 0, started = false;
 
 for (const [name, title] of Object.entries(ways)) {
@@ -11,7 +13,8 @@ for (const [name, title] of Object.entries(ways)) {
   way.key = el("code", { textContent: " " });
   way.canvas = el("canvas");
   way.canvas.setAttribute("role", "img");
-  const row = el("div", { className: "way" }, el("div", {}, el("h3", { textContent: title }), way.left, way.most), way.canvas, way.key);
+  const bound = el("p", { className: "worst", textContent: `worst case: ${worst[name]}` });
+  const row = el("div", { className: "way" }, el("div", {}, el("h3", { textContent: title }), way.left, way.most, bound), way.canvas, way.key);
   row.dataset.way = name;
   $("ways").append(row);
   timeline(way.canvas, past, future, (...args) => draw(name, way, ...args));
@@ -21,7 +24,7 @@ $("hit").addEventListener("click", () => post("limits/hit", { times: 1 }));
 $("burst").addEventListener("click", () => post("limits/hit", { times: 10 }));
 $("reset").addEventListener("click", () => post("limits/reset"));
 $("edge").addEventListener("click", burstAtEdge);
-function burstAtEdge() { post("limits/edge", {}, [409]); } // 409: one is under way
+function burstAtEdge() { post("limits/edge", {}, [409]); } // 409: one is running
 
 listen("hello", () => Object.values(ways).forEach(way => { way.seen = []; way.fresh = 0; }));
 listen("reset", ({ at }) => Object.values(ways).forEach(way => { way.fresh = at; }));
@@ -59,11 +62,11 @@ function most(way) {
 function show() {
   for (const way of Object.values(ways)) {
     const wait = Math.max(0, way.free - now()) / 1000;
-    way.left.textContent = way.remaining === undefined ? "" : way.remaining || !wait ? `${way.remaining} of ${events} left` : `the next in ${Math.ceil(wait)} s`;
-    way.most.textContent = `${most(way)} in 10 s`;
+    way.left.textContent = way.remaining === undefined ? "" : way.remaining || !wait ? `${way.remaining} of ${events} left` : `retry in ${Math.ceil(wait)} s`;
+    way.most.textContent = `peak: ${most(way)} in 10 s`;
     way.most.classList.toggle("over", most(way) > events);
     way.canvas.setAttribute("aria-label",
-      `${way.title}: ${way.seen.filter(s => s.allowed).length} allowed and ${way.seen.filter(s => !s.allowed).length} denied lately`);
+      `${way.title}: ${way.seen.filter(s => s.allowed).length} allowed and ${way.seen.filter(s => !s.allowed).length} denied recently`);
   }
   const wait = (edge - 500 - now()) / 1000, n = most(ways.fixed);
   next("limits", edge ? `In ${Math.max(0, wait).toFixed(0)} s: a burst before the edge of the window, and one after it.`

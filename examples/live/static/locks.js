@@ -1,8 +1,8 @@
 import { $, el, listen, next, now, post, timeline } from "./page.js";
 
 const past = 28_000, lanes = [1, 2, 3, 4].map(n => ({ n, runs: [], marks: [], state: "dead" }));
-const words = { idle: "rests", holding: "holds", paused: "paused", lost: "lost the lock", dead: "dead" };
-const places = ["next", "second", "third", "fourth"];
+const words = { idle: "idle", holding: "holding", paused: "paused", lost: "lost the lock", dead: "dead" };
+const places = ["next", "2nd", "3rd", "4th"];
 const buttons = { dead: ["Start", "start"], paused: ["Resume", "resume"] };
 let refused = 0, killed = false, ends = 0;
 
@@ -55,13 +55,13 @@ listen("mark", ({ worker, kind, at }) => {
 function show() {
   const queue = among("waiting").sort((a, b) => began(a) - began(b));
   for (const lane of lanes) {
-    const text = lane.state === "waiting" ? `waits, ${places[queue.indexOf(lane)]}` : words[lane.state];
+    const text = lane.state === "waiting" ? `${places[queue.indexOf(lane)]} in line` : words[lane.state];
     if (lane.text.textContent === text && lane.text.dataset.state === lane.state) continue;
     lane.text.textContent = text;
     lane.text.dataset.state = lane.state;
     lane.button.textContent = (buttons[lane.state] || ["Kill"])[0];
     lane.button.setAttribute("aria-label", `${lane.button.textContent} worker ${lane.n}`);
-    lane.canvas.setAttribute("aria-label", `Worker ${lane.n} ${text}`);
+    lane.canvas.setAttribute("aria-label", `Worker ${lane.n}: ${text}`);
   }
   advise(among("dead")[0], among("paused")[0], among("holding")[0]);
 }
@@ -70,8 +70,8 @@ function advise(dead, paused, holder) {
   const wait = Math.max(0, ends - performance.now()) / 1000;
   if (dead && holder) next("locks", `Worker ${dead.n} died, and worker ${holder.n} has the lock now. Start worker ${dead.n} again.`, dead.button);
   else if (dead) next("locks", `Worker ${dead.n} died with the lock. It expires in ${wait.toFixed(0)} s, and the next worker gets it.`, dead.button);
-  else if (paused) next("locks", `Worker ${paused.n} is paused, and its lock expires. When it continues, it does not know that.`, paused.button);
-  else if (now() - refused < 15_000) next("locks", "The paused worker wrote too late. The order refused that, because it had seen a higher fence.", $("kill"));
+  else if (paused) next("locks", `Worker ${paused.n} is paused, and its lock expires. It will resume without knowing that.`, paused.button);
+  else if (now() - refused < 15_000) next("locks", "The paused worker wrote too late. The database rejected the write, because it had seen a newer fencing token.", $("kill"));
   else if (!killed) next("locks", "Kill the worker that holds the lock. Does the next one ever get it?", $("kill"));
   else next("locks", "Pause the holder for longer than its lock lasts. Can it still write?", $("pause"));
 }

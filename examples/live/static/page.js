@@ -25,7 +25,7 @@ export function report(line, text, good = true) {
 }
 function age(e) {
   const s = Math.round((Date.now() - e.dataset.at) / 1000);
-  e.textContent = s < 2 ? "now" : s < 60 ? `${s} s ago` : `${Math.floor(s / 60)} min ago`;
+  e.textContent = s < 2 ? "just now" : s < 60 ? `${s} s ago` : `${Math.floor(s / 60)} min ago`;
 }
 setInterval(() => document.querySelectorAll(".result [data-at]").forEach(age), 1000);
 

@@ -25,7 +25,8 @@ $("scoring").addEventListener("submit", async e => {
   const player = input.value.trim();
   choose(player);
   const { status, json } = await post("ranking/score", { player, points: Number(e.submitter?.value || 100) });
-  if (status === 200) report($("climbed"), `${player} is number ${json.rank}${places(json.climbed)}.`);
+  // The past tense stays true when later scores change the board.
+  if (status === 200) report($("climbed"), `${player} ${json.climbed ? "moved to" : "was at"} rank ${json.rank}${places(json.climbed)}.`);
 });
 arrive.addEventListener("click", () => post("ranking/arrive", { on: arrive.getAttribute("aria-pressed") === "false" }));
 ties.addEventListener("change", () => post("ranking/ties", { ties: ties.value }));
@@ -38,9 +39,9 @@ listen("ranking", r => {
   bounds = [Math.min(...scores) * .9, Math.max(...scores)];
   rows($("top"), r.top);
   arrive.setAttribute("aria-pressed", String(r.arrive));
-  arrive.textContent = r.arrive ? "Pause scores" : "Let scores arrive";
+  arrive.textContent = r.arrive ? "Pause scores" : "Resume scores";
   ties.value = r.ties;
-  $("last").textContent = last ? `${last.player} ${sign(last.delta)}${Math.abs(last.delta)}: number ${last.rank}${places(last.climbed)}` : "";
+  $("last").textContent = last ? `Latest score: ${last.player} ${sign(last.delta)}${Math.abs(last.delta)}, rank ${last.rank}${places(last.climbed)}` : "";
   const known = $("players");
   if (known.dataset.of !== r.players.toSorted().join()) {
     known.dataset.of = r.players.toSorted().join();
@@ -48,11 +49,11 @@ listen("ranking", r => {
   }
 });
 listen("around", ({ player, rows: list, total }) => {
-  $("around-title").textContent = list.length ? `Around ${player}, of ${total}` : `${player} has no score yet`;
+  $("around-title").textContent = list.length ? `Near ${player} (${total} players)` : `${player} has no score yet`;
   rows($("around"), list);
 });
 
-const places = n => !n ? "" : `, ${n > 0 ? "climbed" : "fell"} ${Math.abs(n)} place${Math.abs(n) === 1 ? "" : "s"}`;
+const places = n => !n ? "" : `, ${n > 0 ? "up" : "down"} ${Math.abs(n)} place${Math.abs(n) === 1 ? "" : "s"}`;
 const sign = delta => delta < 0 ? "−" : "+";
 
 // rows shows a board. Rows that change places are animated.

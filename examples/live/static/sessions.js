@@ -5,9 +5,9 @@ let last = "A", shown = {}, user, marked = false, greeted = false;
 
 // notes explain the fields of the library.
 const notes = {
-  _c: "when it began and was renewed, and its timeouts", _t: "a hash of the secret in the cookie",
+  _c: "start, last renewal and timeouts", _t: "a hash of the secret in the cookie",
   _v: "changes with each write", _u: "the user, for “log out everywhere”",
-  _p: "the hash before the last Rotate", _g: "how long that one is valid",
+  _p: "the hash before the last Rotate", _g: "how long the old hash stays valid",
 };
 
 for (const name of ["A", "B"]) {
@@ -29,7 +29,7 @@ logout.addEventListener("click", () => request(boxes[last].up ? last : last === 
 async function request(name, what, body) {
   const { status, json } = await post(`servers/${name}/ask/${what}`, body, [400, 401, 502, 503]);
   const good = status === 200;
-  report(result, status === 401 ? `Server ${name}: I do not know you.`
+  report(result, status === 401 ? `Server ${name}: you are not logged in.`
     : !good ? `${json.error[0].toUpperCase()}${json.error.slice(1)}.`
     : what === "logout" ? `Server ${name}: you are logged out.`
     : `Server ${name}: you are ${json.username}, visit ${json.visits}.`, good);
