@@ -91,7 +91,7 @@ func (a admin) changeRole(ctx context.Context, user, role string) error {
 	return a.copyRole(ctx, user, role)
 }
 
-// copyRole writes a role to the user's sessions, and repeats that if the database has another by then.
+// copyRole writes a role to the user's sessions, and retries if the role changed meanwhile.
 func (a admin) copyRole(ctx context.Context, user, role string) error {
 	err := a.store.UpdateAll(ctx, user, func(u *User) error {
 		u.Role = role

@@ -17,7 +17,11 @@ type Attempt struct {
 	State string `redis:"state"`
 }
 
-// NewAttempts returns a Manager whose cookie also accompanies a POST from the provider's site.
+// NewAttempts returns the Manager for login attempts. Wrap the callback in its Middleware.
+//
+// Its cookie has SameSite=None, so that browsers also send it with a POST from the provider's site
+// (response_mode=form_post). The cookie needs HTTPS and belongs to one host, so Begin and Verify must
+// run on the same host.
 func NewAttempts(rdb redispatterns.Client) (*session.Manager[Attempt], error) {
 	store, err := session.New[Attempt](rdb, &session.Options{Prefix: "session:oauth:", Lifetime: 10 * time.Minute})
 	if err != nil {
@@ -26,7 +30,8 @@ func NewAttempts(rdb redispatterns.Client) (*session.Manager[Attempt], error) {
 	return session.NewManager(store, &session.ManagerOptions{Cookie: "__Host-oauth", SameSite: http.SameSiteNoneMode})
 }
 
-// Begin returns the state parameter for the redirect to the provider.
+// Begin starts an attempt and returns the state parameter for the redirect to the provider. It replaces
+// the previous attempt of the browser.
 func Begin(attempts *session.Manager[Attempt], w http.ResponseWriter, r *http.Request) (string, error) {
 	state := rand.Text()
 	_, err := attempts.Start(w, r, Attempt{State: state})
