@@ -1,4 +1,4 @@
--- draft.lua does one step of building the scores of a large board, for ties dense. It fills a draft,
+-- draft.lua does one step of building the score index of a large board, for ties dense. It fills a draft,
 -- which writers maintain meanwhile and readers ignore. Concurrent callers share the work.
 --
 -- KEYS[1]...  the four keys of the board
@@ -7,7 +7,7 @@
 -- ARGV[3]  when the board expires, in ms; 0 for never
 -- ARGV[4]  its TTL in ms; 0 for none
 --
--- Returns 1 if the scores are complete, else 0.
+-- Returns 1 if the score index is complete, else 0.
 
 --#include include/prelude.lua
 --#include include/change.lua

@@ -3,7 +3,7 @@
 -- KEYS[1]...  the four keys of each board
 -- ARGV[3]...  members
 --
--- Returns of each board its version and the number of members, and then of each member {rank or 0,
+-- Returns for each board its version and the number of members, and then for each member {rank or 0,
 -- score}. Error: MISMATCH.
 
 --#include include/prelude.lua
@@ -17,8 +17,8 @@ for k = 1, #KEYS, 4 do
   reply[#reply + 1] = call('ZCARD', b.key)
   for i = 3, #ARGV do
     local name, score = lookup(b, ARGV[i])
-    local refusal = score and not shares_ranks and tie_mismatch(b, score)
-    if refusal then return refusal end
+    local err = score and not shares_ranks and tie_mismatch(b, score)
+    if err then return err end
     reply[#reply + 1] = score and read_rank(b, name, score) or 0
     reply[#reply + 1] = score or 0
   end

@@ -12,7 +12,7 @@
 
 local is_last, first = ARGV[12] == '1', 13
 if step == 1 and not is_last and not may_stage() then return redis.error_reply('NOPERSIST denied') end
-if staged.distinct or own_mark then
+if staged.distinct or own_order_byte then
   local final, changes = {}, {} -- where the last entry of each member is
   for p = first, #ARGV, 2 do final[ARGV[p + 1]] = p end
   for p = first, #ARGV, 2 do

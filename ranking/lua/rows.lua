@@ -1,4 +1,4 @@
--- rows.lua reads neighboring rows of a board, best first.
+-- rows.lua reads consecutive rows of a board, best first.
 --
 -- KEYS[1]...  the four keys of the board
 -- ARGV[3]  how many rows at most
@@ -10,7 +10,7 @@
 -- ARGV[7]  around: how many rows below; after: 1 if rows followed that row when it was read
 --
 -- Returns {version, stored name of the last row, 1 if rows follow a long page, position of the first row
--- from 0, its rank, and of each row the member and the score}, or {version} without rows. A board that
+-- from 0, its rank, and for each row the member and the score}, or {version} without rows. A board that
 -- has vanished between two pages has the version 'gone'. Error: MISMATCH.
 
 --#include include/prelude.lua
@@ -28,8 +28,8 @@ local function is_before(one, other)
   return #one < #other
 end
 
--- Returns the position behind a row that may have moved or left since.
-local function behind(name, score)
+-- Returns the position after a row that may have moved or left since.
+local function position_after(name, score)
   if call('ZSCORE', board, name) == score then return call(desc and 'ZREVRANK' or 'ZRANK', board, name) + 1 end
   local low = better(board, score)
   local high = low + call('ZCOUNT', board, score, score)
@@ -51,7 +51,7 @@ if which == 'around' then
   from = math.max(0, at - tonumber(ARGV[6]))
   to = math.min(at + tonumber(ARGV[7]), from + limit - 1)
 elseif which == 'after' then
-  from = behind(ARGV[5], ARGV[6])
+  from = position_after(ARGV[5], ARGV[6])
   to = from + limit - 1
 end
 
@@ -67,18 +67,18 @@ if not rows[1] then
   return {is_gone and 'gone' or version_of(b)}
 end
 
-local page_size = 500 -- as pageSize in Go; no shorter page is continued
+local page_size = 500 -- must equal pageSize in Go; a shorter page is never continued
 local has_more = #rows >= 2 * page_size and call('ZCARD', board) > tonumber(from) + #rows / 2
 local reply = {version_of(b), rows[#rows - 1], has_more and 1 or 0, from, read_rank(b, rows[1], rows[2])}
 for i = 1, #rows do reply[i + 5] = rows[i] end
-if own_mark or b.has_numbers then
-  local numbered = '^.' .. string.rep('[0-o]', 9) .. '.'
+if own_order_byte or b.has_tie_prefixes then
+  local prefixed = '^.' .. string.rep('[0-o]', 9) .. '.'
   for i = 1, #rows, 2 do
     local name = rows[i]
-    local is_own = string.sub(name, 1, 1) == own_mark and string.find(name, numbered)
-    local mark = is_own and own_mark or mark_of(b, name)
-    if mark then
-      if mark ~= own_mark then return mismatch(mark) end
+    local is_own = string.sub(name, 1, 1) == own_order_byte and string.find(name, prefixed)
+    local order_byte = is_own and own_order_byte or order_byte_of(b, name)
+    if order_byte then
+      if order_byte ~= own_order_byte then return mismatch(order_byte) end
       reply[i + 5] = string.sub(name, 11)
     end
   end

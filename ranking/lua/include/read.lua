@@ -5,12 +5,12 @@
 
 --#include include/prelude.lua
 
--- Returns the version of a board, or '' if it was not replaced lately.
+-- Returns the version of a board, or '' if it was not replaced recently.
 local function version_of(b)
-  return b.fourth and call('GET', b.fourth) or ''
+  return b.draft_or_version and call('GET', b.draft_or_version) or ''
 end
 
--- Returns the dense rank of a score without the companion, or -1 if the caller has to count in chunks.
+-- Returns the dense rank of a score without the score index, or -1 if the caller has to count in chunks.
 local function counted_rank(b, score)
   local above = better(b.key, score)
   if above == 0 then return 1 end
@@ -27,7 +27,7 @@ local function counted_rank(b, score)
   return b.ranks[above] + 1
 end
 
--- Like rank, but the companion may be missing, or lack a score that another program has written.
+-- Like rank, but the score index may be missing, or lack a score that another program has written.
 local function read_rank(b, name, score)
   if ties == 'dense' and not (b.has_scores and call('ZCOUNT', b.scores, score, score) > 0) then
     return counted_rank(b, score)
