@@ -14,7 +14,8 @@ const maxRows = 1000
 // All iterates over all entries in rank order. It holds 500 entries of each shard at a time, and ends
 // after the first error.
 //
-// A member whose score changes meanwhile can be missed or yielded twice; every other is yielded once.
+// Each member is yielded once, except that one whose score changes during the loop can be missed or
+// yielded twice.
 func (b *Leaderboard) All(ctx context.Context) iter.Seq2[ranking.Entry, error] {
 	return func(yield func(ranking.Entry, error) bool) {
 		var r ranker

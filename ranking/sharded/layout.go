@@ -26,9 +26,10 @@ var markerScript = script.New(markerSource)
 // A layout is the value of a board's marker. It is empty until a writer claims the board, then the
 // number of shards with a question mark, such as "4?", and "4" once a score is written.
 //
-// A handle with another number is refused, unless
+// A Leaderboard with a different number of shards gets ErrMismatch, unless
 //   - its own shards have members, which were written without a marker and form a board of their own; or
-//   - the recorded shards have been emptied. The question mark tells a first write in flight from that.
+//   - the recorded shards have been emptied. The question mark distinguishes this from a first write that
+//     is still in flight.
 type layout string
 
 const unconfirmed = "?"
@@ -47,10 +48,14 @@ func (b *Leaderboard) swapMarker(ctx context.Context, expected, next layout) (la
 	return layout(reply[0]), nil
 }
 
-// claim must precede each write of scores.
+// claim records the number of shards in the marker, or returns ErrMismatch. It must precede each write
+// of scores.
 func (b *Leaderboard) claim(ctx context.Context) error {
 	recorded, err := b.readMarker(ctx)
-	for err == nil && recorded.confirmed() != b.layout() {
+	if err != nil {
+		return err
+	}
+	for recorded.confirmed() != b.layout() {
 		if recorded != "" {
 			if isUsed, err := b.hasMembers(ctx, len(b.shards)); err != nil || isUsed {
 				return err
@@ -60,8 +65,11 @@ func (b *Leaderboard) claim(ctx context.Context) error {
 			}
 		}
 		recorded, err = b.swapMarker(ctx, recorded, b.layout()+unconfirmed)
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (b *Leaderboard) readMarker(ctx context.Context) (layout, error) {
@@ -75,7 +83,8 @@ func (b *Leaderboard) readMarker(ctx context.Context) (layout, error) {
 	})
 }
 
-// confirm must follow each write of scores. If it fails, the next write confirms.
+// confirm removes the question mark from the marker. It must follow each write of scores. If it fails,
+// the next write tries again.
 func (b *Leaderboard) confirm(ctx context.Context, recorded layout) {
 	if recorded == "" || recorded == b.layout()+unconfirmed {
 		if _, err := b.swapMarker(ctx, recorded, b.layout()); err != nil && ctx.Err() == nil {

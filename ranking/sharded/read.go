@@ -25,7 +25,7 @@ func (b *Leaderboard) rank(ctx context.Context, u ranking.Update) (ranking.Updat
 	if !isNew {
 		scores = append(scores, u.Previous.Score)
 	}
-	t, err := b.count(ctx, true, u.Member, scores)
+	t, err := b.count(ctx, afterWrite, u.Member, scores)
 	if err != nil {
 		return u, err
 	}
@@ -48,7 +48,7 @@ func (b *Leaderboard) Get(ctx context.Context, member string) (ranking.Standing,
 	if err != nil {
 		return ranking.Standing{}, b.wrap("get", err)
 	}
-	t, err := b.count(ctx, false, member, []float64{entry.Score})
+	t, err := b.count(ctx, readOnly, member, []float64{entry.Score})
 	if err != nil {
 		return ranking.Standing{}, b.wrap("get", err)
 	}
@@ -86,7 +86,7 @@ func (b *Leaderboard) getMany(ctx context.Context, members []string) ([]ranking.
 // maxCommands is how many commands are sent at once, so that the replies come in time.
 const maxCommands = 10_000
 
-// entries returns the entries of members, in no special order.
+// entries returns the entries of members, in no particular order.
 func (b *Leaderboard) entries(ctx context.Context, members []string) ([]ranking.Entry, error) {
 	found, _, err := pipeline(ctx, b, func(ctx context.Context) (cmds []*redis.FloatCmd) {
 		for _, member := range members {
@@ -101,10 +101,11 @@ func (b *Leaderboard) entries(ctx context.Context, members []string) ([]ranking.
 	var scores []float64
 	for i, cmd := range found {
 		if cmd.Err() == nil {
-			entries, scores = append(entries, ranking.Entry{Member: members[i], Score: cmd.Val() + 0}), append(scores, cmd.Val())
+			entries = append(entries, ranking.Entry{Member: members[i], Score: cmd.Val() + 0}) // adding 0 turns -0 into 0
+			scores = append(scores, cmd.Val())
 		}
 	}
-	t, err := b.count(ctx, false, "", scores)
+	t, err := b.count(ctx, readOnly, "", scores)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func (b *Leaderboard) top(ctx context.Context, n int) ([]ranking.Entry, error) {
 	for _, cmd := range tops {
 		for _, z := range cmd.Val() {
 			member, _ := z.Member.(string)
-			entries = append(entries, ranking.Entry{Member: member, Score: z.Score + 0})
+			entries = append(entries, ranking.Entry{Member: member, Score: z.Score + 0}) // adding 0 turns -0 into 0
 		}
 	}
 	if len(entries) == 0 {
@@ -159,7 +160,7 @@ func (b *Leaderboard) top(ctx context.Context, n int) ([]ranking.Entry, error) {
 
 // Count returns the number of members.
 func (b *Leaderboard) Count(ctx context.Context) (int, error) {
-	t, err := b.count(ctx, false, "", nil)
+	t, err := b.count(ctx, readOnly, "", nil)
 	return t.total, b.wrap("count", err)
 }
 
@@ -172,16 +173,23 @@ func (b *Leaderboard) compare(x, y ranking.Entry) int {
 	return order
 }
 
-// A tally is a sum over all shards.
-type tally struct {
+// counts are sums over all shards.
+type counts struct {
 	better []int // for each score, how many members have a better one
-	total  int
+	total  int   // number of members
 }
 
-// count tallies scores: a rank is the number of better scores in all shards, plus one.
+// A countMode says whether count follows a write.
+type countMode uint8
+
+const (
+	readOnly   countMode = iota
+	afterWrite           // count also confirms the marker and renews all TTLs
+)
+
+// count counts the members ahead of each score. A rank is the number of better scores in all shards, plus one.
 // If the scores belong to one member, that member is not counted as better than itself.
-// After a write, count confirms the marker and renews all TTLs.
-func (b *Leaderboard) count(ctx context.Context, isWrite bool, member string, scores []float64) (tally, error) {
+func (b *Leaderboard) count(ctx context.Context, mode countMode, member string, scores []float64) (counts, error) {
 	replies, recorded, err := pipeline(ctx, b, func(ctx context.Context) (cmds []redis.Cmder) {
 		for _, s := range b.shards {
 			for _, score := range scores {
@@ -189,7 +197,7 @@ func (b *Leaderboard) count(ctx context.Context, isWrite bool, member string, sc
 			}
 			cmds = append(cmds, redis.NewIntCmd(ctx, "zcard", s.key))
 		}
-		if isWrite && b.options.TTL > 0 {
+		if mode == afterWrite && b.options.TTL > 0 {
 			cmds = append(cmds, b.renewals(ctx)...)
 		}
 		if member != "" {
@@ -198,13 +206,13 @@ func (b *Leaderboard) count(ctx context.Context, isWrite bool, member string, sc
 		return cmds
 	})
 	if err != nil {
-		return tally{}, err
+		return counts{}, err
 	}
 	sums := make([]int, len(scores)+1)
 	for i, cmd := range replies[:len(sums)*len(b.shards)] {
 		sums[i%len(sums)] += int(cmd.(*redis.IntCmd).Val())
 	}
-	t := tally{better: sums[:len(scores)], total: sums[len(scores)]}
+	t := counts{better: sums[:len(scores)], total: sums[len(scores)]}
 	if own, ok := replies[len(replies)-1].(*redis.FloatCmd); ok && own.Err() == nil {
 		for i, score := range scores {
 			if b.compare(ranking.Entry{Score: own.Val()}, ranking.Entry{Score: score}) < 0 {
@@ -213,7 +221,7 @@ func (b *Leaderboard) count(ctx context.Context, isWrite bool, member string, sc
 		}
 	}
 	switch {
-	case isWrite:
+	case mode == afterWrite:
 		b.confirm(ctx, recorded)
 	case t.total == 0:
 		err = b.checkEmpty(ctx, recorded)
@@ -237,7 +245,7 @@ func (b *Leaderboard) countBetter(ctx context.Context, s shard, score float64) *
 	return redis.NewIntCmd(ctx, "zcount", s.key, "-inf", bound)
 }
 
-// pipeline sends commands in one round trip, and reads the marker with them. They may be repeated. A
+// pipeline sends commands in one round trip, and reads the marker with them. They may be retried. A
 // nil reply is not an error.
 func pipeline[C redis.Cmder](ctx context.Context, b *Leaderboard, commands func(context.Context) []C) ([]C, layout, error) {
 	type replies struct {

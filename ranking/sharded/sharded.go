@@ -24,34 +24,34 @@ const (
 
 // Options configure a Leaderboard. The zero value of each field selects its default.
 type Options struct {
-	Prefix  string        // precedes every Redis key, without braces; the default is "ranking:"
-	Order   ranking.Order // the default is ranking.HighestFirst
-	TTL     time.Duration // deletes the board if no score is written for this long; the default is never
-	Timeout time.Duration // limits each round trip; the default is 5 seconds
+	Prefix  string        // prefix of every Redis key, without braces; the default is "ranking:"
+	Order   ranking.Order // whether high or low scores win; the default is ranking.HighestFirst
+	TTL     time.Duration // lifetime of the board after its last written score; the default is unlimited
+	Timeout time.Duration // limit for each round trip; the default is 5 seconds
 }
 
 // A Leaderboard ranks members by their scores. Equal scores have equal ranks, as in
 // ranking.Competition. Its methods work like those of ranking.Leaderboard. It is safe for
 // concurrent use.
 type Leaderboard struct {
-	client  *rediscall.Client // for calls to the server of the marker
-	fanOut  *rediscall.Client // for pipelines to all servers
+	client  *rediscall.Client // client for calls to the marker's server
+	fanOut  *rediscall.Client // client for pipelines to all servers
 	name    string
-	key     string // for errors
-	marker  string // the key that has the number of shards
+	key     string // prefix and name, for error messages
+	marker  string // key that stores the number of shards; see layout
 	options Options
 	shards  []shard
 }
 
-// A shard has a part of the members.
+// A shard is a board that holds part of the members.
 type shard struct {
 	*ranking.Leaderboard
 	key string
 }
 
-// New returns the Leaderboard with the given name, which must not be empty. While the board has
-// members, another number of shards gives ranking.ErrMismatch. To change the number, copy the board to
-// a new name with All and SetMany.
+// New returns the Leaderboard with the given name, which must not be empty. If the board already has
+// members in a different number of shards, calls return ranking.ErrMismatch. To change the number, copy
+// the board to a new name with All and SetMany.
 func New(client redispatterns.Client, name string, shards int, opts *Options) (*Leaderboard, error) {
 	b, err := newLeaderboard(client, name, shards, opts)
 	if err != nil {
@@ -109,7 +109,7 @@ func (b *Leaderboard) prefixes(n int) []string {
 }
 
 // tags returns numbers whose slots lie in the middle of equal parts of all slots, so that each
-// master of an evenly divided cluster has as many shards. They are part of the keys and must never
+// primary of an evenly divided cluster gets its share of the shards. They are part of the keys and must never
 // change.
 func tags(n int) []string {
 	found, missing := make([]string, n), n
