@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Dense ranks come from a companion that has each score once. This file handles large boards that
-// lack it: readers count the scores in chunks, and the first writer builds it in chunks.
+// Dense ranks come from the score index, a companion that has each score once. This file handles large
+// boards that lack it: readers count the scores in chunks, and the first writer builds it in chunks.
 
-// uncounted is the rank that read.lua returns if the caller has to count.
+// uncounted is the rank that read.lua returns if too many members are ahead for a script to count them.
 const uncounted = -1
 
 func (p page) isUncounted() bool { return len(p.entries) > 0 && p.entries[0].Rank == uncounted }
@@ -22,17 +22,17 @@ func (p page) startAt(rank int) {
 }
 
 // countRanks fills in the ranks that are uncounted, in one pass from the top of the board.
-func (s *store) countRanks(ctx context.Context, b *board, v *view, entries []Entry) error {
-	var open []*Entry
+func (s *store) countRanks(ctx context.Context, b *board, guard *versionGuard, entries []Entry) error {
+	var pending []*Entry
 	for i := range entries {
 		if entries[i].Rank == uncounted {
-			open = append(open, &entries[i])
+			pending = append(pending, &entries[i])
 		}
 	}
-	slices.SortFunc(open, func(x, y *Entry) int { return s.compareScores(x.Score, y.Score) })
+	slices.SortFunc(pending, func(x, y *Entry) int { return s.compareScores(x.Score, y.Score) })
 	rank, bound := 1, [...]string{HighestFirst: "+inf", LowestFirst: "-inf"}[s.options.Order]
-	for len(open) > 0 {
-		scores, err := s.scoresFrom(ctx, b, v, bound)
+	for len(pending) > 0 {
+		scores, err := s.scoresFrom(ctx, b, guard, bound)
 		if err != nil {
 			return err
 		}
@@ -40,14 +40,14 @@ func (s *store) countRanks(ctx context.Context, b *board, v *view, entries []Ent
 			break
 		}
 		for _, score := range scores {
-			for len(open) > 0 && s.compareScores(open[0].Score, score) <= 0 {
-				open[0].Rank, open = rank, open[1:]
+			for len(pending) > 0 && s.compareScores(pending[0].Score, score) <= 0 {
+				pending[0].Rank, pending = rank, pending[1:]
 			}
 			rank++
 		}
 		bound = "(" + formatBound(scores[len(scores)-1])
 	}
-	for _, e := range open {
+	for _, e := range pending {
 		e.Rank = rank
 	}
 	return nil

@@ -12,14 +12,17 @@ import (
 // Deprecated: Use [Leaderboard.SetBest].
 func (b *Leaderboard) Best(ctx context.Context, member string, score float64) (Update, error) {
 	u, err := b.SetBest(ctx, member, score)
-	if err == nil && u.Rank == 0 {
-		err = ErrNotFound
+	if err != nil {
+		return u, b.wrap("best", err)
 	}
-	return u, b.wrap("best", err)
+	if u.Rank == 0 {
+		return u, b.wrap("best", ErrNotFound)
+	}
+	return u, nil
 }
 
-// Best is like SetBest, but returns one Update per window, in the order of NewWindows. That of a closed
-// window is zero. The error is ErrNotFound if MaxSize leaves no room for the score in any window.
+// Best is like SetBest, but returns one Update per window, in the order of NewWindows. A closed window has
+// a zero Update. The error is ErrNotFound if MaxSize leaves no room for the score in any window.
 //
 // Deprecated: Use [Windows.SetBest].
 func (w *Windows) Best(ctx context.Context, at time.Time, member string, score float64) ([]Update, error) {
@@ -29,7 +32,8 @@ func (w *Windows) Best(ctx context.Context, at time.Time, member string, score f
 	}
 	updates, err := make([]Update, len(w.windows)), ErrNotFound
 	for i, window := range w.windows {
-		if updates[i] = byPeriod[window.Period]; updates[i].Rank > 0 {
+		updates[i] = byPeriod[window.Period]
+		if updates[i].Rank > 0 {
 			err = nil
 		}
 	}
@@ -51,7 +55,7 @@ type MemberScore struct {
 	Score  float64
 }
 
-// BestMany is SetBest for many members, 1000 in a round trip. It returns how many are new or better.
+// BestMany is SetBest for many members, 1000 per round trip. It returns how many are new or better.
 //
 // Deprecated: Use [Leaderboard.SetBest].
 func (b *Leaderboard) BestMany(ctx context.Context, scores ...MemberScore) (changed int64, err error) {
@@ -73,7 +77,7 @@ func (b *Leaderboard) BestMany(ctx context.Context, scores ...MemberScore) (chan
 // Deprecated: Use [Leaderboard.Range] and [Leaderboard.Count].
 type Page struct {
 	Entries []Entry
-	Total   int64 // members
+	Total   int64 // number of members
 	Pages   int
 }
 
@@ -99,7 +103,7 @@ func (b *Leaderboard) Page(ctx context.Context, page, size int) (Page, error) {
 	return Page{Entries: entries, Total: int64(total), Pages: total/size + min(total%size, 1)}, nil
 }
 
-// Trim removes all but the keep best members, 1000 in a round trip. It returns how many it removed,
+// Trim removes all but the keep best members, 1000 per round trip. It returns how many it removed,
 // which is too few if a reply was lost.
 //
 // Deprecated: Use Options.MaxSize.
@@ -107,10 +111,16 @@ func (b *Leaderboard) Trim(ctx context.Context, keep int64) (int64, error) {
 	if keep < 1 {
 		return 0, b.wrap("trim", fmt.Errorf("keep is %d, must be at least 1", keep))
 	}
-	var removed int64
 	at, err := b.locate(ctx)
-	for n := int64(maxBatch); err == nil && n == maxBatch; removed += n {
-		n, err = b.trim(ctx, at, keep)
+	if err != nil {
+		return 0, b.wrap("trim", err)
 	}
-	return removed, b.wrap("trim", err)
+	var removed int64
+	for {
+		n, err := b.trim(ctx, at, keep)
+		removed += n
+		if err != nil || n != maxBatch {
+			return removed, b.wrap("trim", err)
+		}
+	}
 }

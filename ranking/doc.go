@@ -10,7 +10,7 @@
 //		fmt.Printf("you climbed %d places\n", places)
 //	}
 //
-// Ranks begin with 1, and [Ties] selects ordinal, competition or dense ranking. [NewWindows] keeps
+// Ranks start at 1, and [Ties] selects ordinal, competition or dense ranking. [NewWindows] keeps
 // hourly, daily, weekly, monthly and all-time boards. [Leaderboard.IncrementOnce] takes an idempotency
 // key, for events that may be delivered twice.
 //
@@ -23,7 +23,7 @@
 // # Large boards
 //
 // Calls on many members work in chunks, so that no command blocks Redis for more than about 50 ms. They
-// stop when their context is done. With concurrent writes, this is what chunks change:
+// stop when their context is done. The table shows how concurrent writes affect them:
 //
 //	Call                         Atomic up to    Beyond that
 //	Top, Range, Around, Between  1000 rows       a member whose score changes can be missing
@@ -31,11 +31,11 @@
 //	GetMany, SetMany, Remove     1000 members    each chunk is atomic
 //	Merge                        20 000 members  see Merge; the limit is 8000 with Dense
 //
-// If Replace, Merge or Clear falls between two chunks, a read starts again, and All returns an error.
+// If Replace, Merge or Clear runs between two chunks, All returns an error and other reads start over.
 //
-// A board that was never written with [Dense] lacks the index of its scores. A Dense read then counts in
-// chunks if more than 1000 members are ahead, and can be off by the scores that change meanwhile. The first
-// Dense write builds the index, and takes as long as that needs.
+// [Dense] ranks come from an index of distinct scores. The first Dense write to a board builds the index,
+// and returns when it is complete. Until then, a Dense read with more than 1000 members ahead counts them
+// in chunks, so concurrent writes can make its rank inexact.
 //
 // Three things can block Redis for seconds per million members:
 //   - a Merge whose target is also a source;

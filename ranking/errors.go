@@ -17,11 +17,11 @@ var (
 	// ErrInvalidScore is returned if a score or a sum is not a finite number. Nothing was written.
 	ErrInvalidScore = errors.New("ranking: invalid score")
 
-	// ErrWindowClosed is returned if no window accepts scores for the given time any more.
+	// ErrWindowClosed is returned if no window accepts scores for the given time anymore.
 	ErrWindowClosed = errors.New("ranking: window closed")
 
 	// ErrNoReply is returned by Increment, IncrementMany, Merge and Replace if Redis did not reply: the
-	// scores may or may not have been written. IncrementOnce can be repeated instead.
+	// scores may or may not have been written. Unlike Increment, IncrementOnce is safe to retry.
 	ErrNoReply = errors.New("ranking: no reply")
 
 	// ErrMismatch is returned if a board was written with other options, so that the call would misread
@@ -34,9 +34,9 @@ func (s *store) wrap(method string, err error) error {
 	return check.Wrap("ranking", method, s.key, s.explain(err))
 }
 
-// refusal splits an error reply of Redis into its code and the rest.
-func refusal(err error) (code, detail string) {
-	if err == nil { // the usual case needs no memory
+// splitErrorReply splits an error reply from Redis into its code and the rest.
+func splitErrorReply(err error) (code, detail string) {
+	if err == nil { // avoids allocating reply, which escapes
 		return "", ""
 	}
 	var reply redis.Error
@@ -48,13 +48,13 @@ func refusal(err error) (code, detail string) {
 
 // explain turns the error reply of a script into an error of this package.
 func (s *store) explain(err error) error {
-	switch code, detail := refusal(err); code {
+	switch code, detail := splitErrorReply(err); code {
 	case "SCORE":
 		return fmt.Errorf("%w: the sum is out of range", ErrInvalidScore)
 	case "CLOSED":
 		return ErrWindowClosed
 	case "MISMATCH":
-		return fmt.Errorf("%w: %s", ErrMismatch, s.difference(detail))
+		return fmt.Errorf("%w: %s", ErrMismatch, s.describeMismatch(detail))
 	case "NOSCORES":
 		return fmt.Errorf("%w: Options.Ties is Dense, but another program keeps writing the board without it", ErrMismatch)
 	case "REPLACED":
@@ -69,8 +69,8 @@ func (s *store) explain(err error) error {
 	return err
 }
 
-// difference describes a MISMATCH. Only EarliestFirst stores members in a way that others cannot read.
-func (s *store) difference(detail string) string {
+// describeMismatch explains a MISMATCH reply. Only EarliestFirst stores members in a way that others cannot read.
+func (s *store) describeMismatch(detail string) string {
 	stored, other := "HighestFirst", "LowestFirst"
 	if detail == "asc" {
 		stored, other = other, stored
@@ -97,6 +97,6 @@ var (
 	// Deprecated: Use [ErrMismatch].
 	ErrUnsupported = ErrMismatch
 
-	// Deprecated: No call returns it, because reads have no limit of depth.
+	// Deprecated: No call returns it, because reads can go to any depth.
 	ErrTooDeep = errors.New("ranking: too deep")
 )

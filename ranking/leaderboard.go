@@ -22,13 +22,13 @@ type Standing struct {
 	Total int `json:"total"` // members on the board
 }
 
-// An Update is the result of a write. Its Rank is 0 if the score is not good enough for a board
-// with MaxSize. Such a score is not kept.
+// An Update is the result of a write. Its Rank is 0 if the board has a MaxSize and the score
+// was not good enough to be kept.
 //
-// If Redis' first reply was lost, Previous can be the new score.
+// If the write was retried after a lost reply, Previous can already have the new score.
 type Update struct {
 	Standing
-	Previous Entry `json:"previous"` // before the write; its Rank is 0 if the member is new
+	Previous Entry `json:"previous"` // entry before the write; its Rank is 0 for a new member
 }
 
 // Climbed returns how many ranks the member has gained. It is negative if the member fell or
@@ -46,12 +46,12 @@ func (u Update) Climbed() int {
 // A Leaderboard ranks members by their scores. It is safe for concurrent use.
 type Leaderboard struct {
 	*store
-	locate func(context.Context) (*board, error) // a board of Windows changes with time
-	id     string                                // equal for Leaderboards that locate the same board
+	locate func(context.Context) (*board, error) // finds the board, which for Windows depends on the time
+	id     string                                // identity of the board, under which watchers share polls
 }
 
 // New returns the Leaderboard with the given name, which must not be empty. It does not contact
-// Redis. A board whose name is longer than 64 KiB can be read and cleared, but refuses scores.
+// Redis. A board whose name is longer than 64 KiB can be read and cleared, but not written.
 func New(client redispatterns.Client, name string, opts *Options) (*Leaderboard, error) {
 	s, err := newStore(client, name, opts)
 	if err != nil {

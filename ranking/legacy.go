@@ -7,7 +7,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 )
 
-// This file reads two stored forms that nothing creates any more: an hour that is split over two boards,
+// This file reads two stored forms that nothing creates anymore: an hour that is split over two boards,
 // and the operations of data format 1.
 
 // afterNewYear returns the board for the rest of b's hour if the year turns within it, or nil.
@@ -47,7 +47,7 @@ func (w *Windows) storedBoardAt(ctx context.Context, window Window, at time.Time
 // IncrementOnce, under the names that the upgrade command gives them.
 //
 // They cannot be converted, because they lack the member, so once.lua reads them until they expire. As
-// in format 1, such an operation holds for every member and every window of the name.
+// in format 1, such an operation applies to every member and every window of the name.
 func (s *store) format1Operations() (even, odd string) {
 	key := s.keyOf("firstonce")
 	return key + ":0", key + ":1"

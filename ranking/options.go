@@ -10,27 +10,27 @@ import (
 
 // Options configure a Leaderboard. The zero value of each field selects its default.
 //
-// A board that was written with another Order or other Ties gives the right answer for these options,
-// or [ErrMismatch].
+// A board may be opened with a different Order or Ties than it was written with. Each call then either
+// ranks by the new options or returns [ErrMismatch].
 type Options struct {
 	// Prefix precedes every Redis key. The default is "ranking:".
 	Prefix string
 
-	// Order tells which score is the best. The default is HighestFirst.
+	// Order specifies whether high or low scores win. The default is HighestFirst.
 	Order Order
 
 	// Ties is the rule for equal scores. The default is ByName.
 	Ties Ties
 
-	// MaxSize is how many of the best members are kept. The default is all. Do not use it with
-	// Increment: a member that was removed begins at 0 again.
+	// MaxSize limits the board to this many of the best members. The default is no limit. Do not
+	// use it with Increment, because a member that drops off the board loses its points.
 	MaxSize int
 
-	// TTL deletes the board if no score is written for this long. The default is never.
+	// TTL is how long after its last written score the board expires. By default it never does.
 	TTL time.Duration
 
 	// NoPrefix makes the name the whole key, to open an existing sorted set. Prefix must be empty.
-	// Companion keys and windows still begin with "ranking:".
+	// Windows and auxiliary keys still begin with "ranking:".
 	NoPrefix bool
 
 	// Timeout limits each round trip, including its retries. The default is 5 seconds.
@@ -39,7 +39,7 @@ type Options struct {
 
 const defaultTimeout = 5 * time.Second
 
-// An Order tells which score is the best.
+// An Order specifies whether high or low scores win.
 type Order uint8
 
 const (

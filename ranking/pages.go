@@ -17,25 +17,26 @@ const (
 
 var errReplaced = errors.New("the board was replaced while it was being read, or has expired")
 
-// A view notices if a board is replaced or cleared between the round trips of one call.
-type view struct {
+// A versionGuard detects that a board is replaced or cleared between the round trips of one call.
+type versionGuard struct {
 	version string
 	isKnown bool
 }
 
-// see takes the version from a reply. A version that has expired is no change.
-func (v *view) see(version string) error {
-	if !v.isKnown {
-		v.version, v.isKnown = version, true
+// check returns errReplaced if the version in a reply differs from the first one. An empty version only
+// means that the version key has expired.
+func (g *versionGuard) check(version string) error {
+	if !g.isKnown {
+		g.version, g.isKnown = version, true
 	}
-	if version != "" && version != v.version {
+	if version != "" && version != g.version {
 		return errReplaced
 	}
 	return nil
 }
 
-// restarting calls read again while it fails with errReplaced, so that no result mixes two boards.
-func restarting[T any](read func() (T, error)) (T, error) {
+// withRestarts calls read again while it fails with errReplaced, so that no result mixes two boards.
+func withRestarts[T any](read func() (T, error)) (T, error) {
 	for range maxRestarts {
 		if result, err := read(); !errors.Is(err, errReplaced) {
 			return result, err
@@ -45,52 +46,53 @@ func restarting[T any](read func() (T, error)) (T, error) {
 	return none, fmt.Errorf("%w, %d times in a row", errReplaced, maxRestarts)
 }
 
-// A page is neighboring rows from one round trip.
+// A page holds consecutive rows from one round trip.
 type page struct {
 	entries  []Entry
-	position int // of the first row, from 0
+	position int // position of the first row, from 0
 	last     cursor
-	hasMore  bool // rows followed when the page was read
+	hasMore  bool // whether more rows followed when the page was read
 }
 
 // A cursor is a row as it is stored.
 type cursor struct{ name, score string }
 
 // firstPage returns at most limit rows that rows.lua selects.
-func (s *store) firstPage(ctx context.Context, b *board, v *view, limit int, selection []any) (page, error) {
-	p, err := s.rows(ctx, b, v, limit, selection...)
+func (s *store) firstPage(ctx context.Context, b *board, guard *versionGuard, limit int, selection []any) (page, error) {
+	p, err := s.rows(ctx, b, guard, limit, selection...)
 	if err != nil || !p.isUncounted() {
 		return p, err
 	}
 	first := []Entry{p.entries[0]}
-	if err := s.countRanks(ctx, b, v, first); err != nil {
+	if err := s.countRanks(ctx, b, guard, first); err != nil {
 		return page{}, err
 	}
 	p.startAt(first[0].Rank)
 	return p, nil
 }
 
-// nextPage returns the rows behind a page. It continues behind the page's last row and not at a position,
+// nextPage returns the rows after a page. It continues from the page's last row and not from a position,
 // so that a member that keeps its score is read exactly once, whatever others write meanwhile.
-func (s *store) nextPage(ctx context.Context, b *board, v *view, limit int, previous page) (page, error) {
-	p, err := s.rows(ctx, b, v, limit, "after", previous.last.name, previous.last.score, previous.hasMore)
-	if err == nil && p.isUncounted() {
-		last := previous.entries[len(previous.entries)-1]
-		if last.Score != p.entries[0].Score {
-			last.Rank++
-		}
-		p.startAt(last.Rank)
+func (s *store) nextPage(ctx context.Context, b *board, guard *versionGuard, limit int, previous page) (page, error) {
+	p, err := s.rows(ctx, b, guard, limit, "after", previous.last.name, previous.last.score, previous.hasMore)
+	if err != nil || !p.isUncounted() {
+		return p, err
 	}
-	return p, err
+	last := previous.entries[len(previous.entries)-1]
+	if last.Score != p.entries[0].Score {
+		last.Rank++
+	}
+	p.startAt(last.Rank)
+	return p, nil
 }
 
-// pages iterates over the rows that rows.lua selects and, while pages are full, over those behind them.
+// pages iterates over the rows that rows.lua selects and, while pages are full, over those after them.
 // No page is empty.
 func (s *store) pages(ctx context.Context, b *board, limit int, selection []any) iter.Seq2[page, error] {
 	return func(yield func(page, error) bool) {
-		var v view
-		p, err := s.firstPage(ctx, b, &v, limit, selection)
-		for ; err == nil; p, err = s.nextPage(ctx, b, &v, limit, p) {
+		var guard versionGuard
+		p, err := s.firstPage(ctx, b, &guard, limit, selection)
+		for ; err == nil; p, err = s.nextPage(ctx, b, &guard, limit, p) {
 			if len(p.entries) == 0 || !yield(p, nil) || len(p.entries) < limit {
 				return
 			}
@@ -100,13 +102,13 @@ func (s *store) pages(ctx context.Context, b *board, limit int, selection []any)
 }
 
 // list returns at most n entries, from the first that rows.lua selects. If that takes several pages,
-// it ends before the first entry that isBeyond. The result is never nil.
+// it ends before the first entry for which isBeyond is true. The result is never nil.
 func (s *store) list(ctx context.Context, b *board, n int, isBeyond endTest, selection ...any) ([]Entry, error) {
-	return restarting(func() ([]Entry, error) {
+	return withRestarts(func() ([]Entry, error) {
 		if n > maxBatch {
 			return s.longList(ctx, b, n, isBeyond, selection)
 		}
-		p, err := s.firstPage(ctx, b, new(view), n, selection)
+		p, err := s.firstPage(ctx, b, new(versionGuard), n, selection)
 		return p.entries, err
 	})
 }
@@ -114,7 +116,7 @@ func (s *store) list(ctx context.Context, b *board, n int, isBeyond endTest, sel
 // An endTest reports whether a list ends before the next entry.
 type endTest func(listed []Entry, next Entry) bool
 
-// longList joins pages. It ranks the entries anew and lists each member once, because scores can change
+// longList joins pages. It recomputes the ranks and lists each member once, because scores can change
 // between two pages.
 func (s *store) longList(ctx context.Context, b *board, n int, isBeyond endTest, selection []any) ([]Entry, error) {
 	entries, seen := []Entry{}, map[string]bool{}

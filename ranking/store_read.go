@@ -16,9 +16,9 @@ import (
 // serve the reads that need no companion: Count, rows whose ranks follow from their positions, and Get
 // with ByName.
 
-// find returns, for each board, its Total and the entries of the given members. Members that are
-// not there have Rank 0, and ranks can be uncounted. Each board has a view.
-func (s *store) find(ctx context.Context, boards []*board, views []view, members []string) ([]int, []Entry, error) {
+// find returns, for each board, its Total and the entries of the given members. Missing members have
+// Rank 0, and a rank can be uncounted (see dense.go). guards[i] checks the version of boards[i].
+func (s *store) find(ctx context.Context, boards []*board, guards []versionGuard, members []string) ([]int, []Entry, error) {
 	keys := slices.Clip(boards[0].readKeys)
 	for _, b := range boards[1:] {
 		keys = append(keys, b.readKeys...)
@@ -38,7 +38,7 @@ func (s *store) find(ctx context.Context, boards []*board, views []view, members
 	totals, entries := make([]int, len(boards)), make([]Entry, 0, len(boards)*len(members))
 	for i := range boards {
 		totals[i], err = strconv.Atoi(reply[1])
-		if err := cmp.Or(err, views[i].see(reply[0])); err != nil {
+		if err := cmp.Or(err, guards[i].check(reply[0])); err != nil {
 			return nil, nil, err
 		}
 		reply = reply[2:]
@@ -55,14 +55,14 @@ func (s *store) find(ctx context.Context, boards []*board, views []view, members
 
 // standings returns the standing of a member on each board, with Rank 0 where it is missing.
 func (s *store) standings(ctx context.Context, boards []*board, member string) ([]Standing, error) {
-	return restarting(func() ([]Standing, error) {
-		views, standings := make([]view, len(boards)), make([]Standing, len(boards))
-		totals, entries, err := s.find(ctx, boards, views, []string{member})
+	return withRestarts(func() ([]Standing, error) {
+		guards, standings := make([]versionGuard, len(boards)), make([]Standing, len(boards))
+		totals, entries, err := s.find(ctx, boards, guards, []string{member})
 		if err != nil {
 			return nil, err
 		}
 		for i, b := range boards {
-			if err := s.countRanks(ctx, b, &views[i], entries[i:i+1]); err != nil {
+			if err := s.countRanks(ctx, b, &guards[i], entries[i:i+1]); err != nil {
 				return nil, err
 			}
 			standings[i] = Standing{entries[i], max(entries[i].Rank, totals[i])}
@@ -71,44 +71,47 @@ func (s *store) standings(ctx context.Context, boards []*board, member string) (
 	})
 }
 
-// errNeedsScript means that plain commands cannot read a board, because it may have numbered members.
-var errNeedsScript = errors.New("the board may have numbered members")
+// errNeedsScript means that plain commands cannot read a board, because its members may have tie prefixes.
+var errNeedsScript = errors.New("the board may have tie prefixes")
 
-// plainStanding is like standings for one board with ByName. Plain commands take less time than a
-// script. A write by another client can fall between them, but they change nothing.
+// plainStanding is like standings for one board with ByName. It uses a pipeline, which is faster than
+// a script but not atomic: another client's write can fall between the score and the rank.
 func (s *store) plainStanding(ctx context.Context, b *board, member string) (Standing, error) {
 	type result struct {
 		Standing
-		hasNumbers bool
+		hasTiePrefixes bool
 	}
 	r, err := rediscall.Retry(ctx, s.client, b.key, func(ctx context.Context) (result, error) {
 		command := [...]any{HighestFirst: "zrevrank", LowestFirst: "zrank"}[s.options.Order]
 		key, name := b.readKeys[0], any(member)
 		args := &struct {
-			total, numbers [2]any
-			score, rank    [3]any
+			total, prefixes [2]any
+			score, rank     [3]any
 		}{ // in one allocation
-			total: [...]any{"zcard", key}, numbers: [...]any{"exists", b.readKeys[numbersKey]},
+			total: [...]any{"zcard", key}, prefixes: [...]any{"exists", b.readKeys[tiePrefixesKey]},
 			score: [...]any{"zscore", key, name}, rank: [...]any{command, key, name},
 		}
-		total, numbers := redis.NewIntCmd(ctx, args.total[:]...), redis.NewIntCmd(ctx, args.numbers[:]...)
+		total, prefixes := redis.NewIntCmd(ctx, args.total[:]...), redis.NewIntCmd(ctx, args.prefixes[:]...)
 		score, rank := redis.NewFloatCmd(ctx, args.score[:]...), redis.NewIntCmd(ctx, args.rank[:]...)
-		if err := s.pipelined(ctx, total, score, rank, numbers); err != nil {
+		if err := s.pipelined(ctx, total, score, rank, prefixes); err != nil {
 			return result{}, err
 		}
-		r := result{hasNumbers: numbers.Val() > 0}
+		r := result{hasTiePrefixes: prefixes.Val() > 0}
 		err := cmp.Or(score.Err(), rank.Err())
 		if errors.Is(err, redis.Nil) {
 			return r, nil
 		}
 		n := int(rank.Val()) + 1
-		r.Standing = Standing{Entry{n, member, score.Val() + 0}, max(n, int(total.Val()))}
+		r.Standing = Standing{Entry{n, member, score.Val() + 0}, max(n, int(total.Val()))} // adding 0 turns -0 into 0
 		return r, err
 	})
-	if err == nil && r.hasNumbers {
-		err = errNeedsScript
+	if err != nil {
+		return Standing{}, err
 	}
-	return r.Standing, err
+	if r.hasTiePrefixes {
+		return Standing{}, errNeedsScript
+	}
+	return r.Standing, nil
 }
 
 // plainRows returns the rows from first to last, which count from 0. If members can share a rank,
@@ -137,7 +140,7 @@ func (s *store) count(ctx context.Context, command string, b *board, bounds ...a
 }
 
 // rows returns at most limit rows that rows.lua selects. Their ranks can be uncounted.
-func (s *store) rows(ctx context.Context, b *board, v *view, limit int, selection ...any) (page, error) {
+func (s *store) rows(ctx context.Context, b *board, guard *versionGuard, limit int, selection ...any) (page, error) {
 	args := append(make([]any, 0, 7), s.order, s.ties, limit)
 	reply, err := s.run(ctx, rowsScript, 1, b.readKeys, append(args, selection...)...)
 	if err != nil {
@@ -146,7 +149,7 @@ func (s *store) rows(ctx context.Context, b *board, v *view, limit int, selectio
 	if len(reply) == 0 {
 		return page{}, badReply(reply)
 	}
-	if err := v.see(reply[0]); err != nil || len(reply) == 1 {
+	if err := guard.check(reply[0]); err != nil || len(reply) == 1 {
 		return page{entries: []Entry{}}, err
 	}
 	if len(reply) < 3 {
@@ -178,8 +181,8 @@ func (s *store) parseRows(reply []string) ([]Entry, int, error) {
 	return entries, position, nil
 }
 
-// scoresFrom returns the different scores of one batch of members, best first.
-func (s *store) scoresFrom(ctx context.Context, b *board, v *view, bound string) ([]float64, error) {
+// scoresFrom returns the distinct scores of one batch of members, best first.
+func (s *store) scoresFrom(ctx context.Context, b *board, guard *versionGuard, bound string) ([]float64, error) {
 	command, worst := "zrevrangebyscore", "-inf"
 	if s.options.Order == LowestFirst {
 		command, worst = "zrangebyscore", "+inf"
@@ -201,5 +204,5 @@ func (s *store) scoresFrom(ctx context.Context, b *board, v *view, bound string)
 	for i, row := range c.rows {
 		scores[i] = row.Score
 	}
-	return slices.Compact(scores), v.see(c.version)
+	return slices.Compact(scores), guard.check(c.version)
 }

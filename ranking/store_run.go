@@ -11,36 +11,45 @@ import (
 	"github.com/redispatterns/redispatterns/internal/script"
 )
 
-// Scripts declare all companions that a board could have. Redis refuses keys that do not exist while
-// their slot migrates, and keys outside the user's ACL. Neither may stop a board that does not need
-// them, so such a call is sent again without the absent companions.
+// Scripts declare every companion that a board could have. Redis rejects a script if one of its keys is
+// outside the user's ACL, or is missing while the slot migrates. A board that does not need such a key
+// must keep working, so a rejected call is sent again without the absent companions.
 
 // A boardScript is a script in two forms, for a first call with all keys and a second with fewer.
 type boardScript struct {
-	noWait       *script.Script // fails at once on a migrating slot
-	wait         *script.Script // waits until the slot has moved
-	returnsWords bool           // one string instead of an array, which Redis builds faster
+	noWait *script.Script // fails at once on a migrating slot
+	wait   *script.Script // waits until the slot has moved
+	format replyFormat
 }
 
-func newBoardScript(sc *script.Script, returnsWords bool) boardScript {
-	return boardScript{noWait: sc.NoWait(redis.IsTryAgainError), wait: sc, returnsWords: returnsWords}
+// A replyFormat is the form in which a script returns its values.
+type replyFormat uint8
+
+const (
+	arrayReply replyFormat = iota
+	wordsReply             // one string of words, which Redis builds faster than an array
+)
+
+func newBoardScript(sc *script.Script, format replyFormat) boardScript {
+	return boardScript{noWait: sc.NoWait(redis.IsTryAgainError), wait: sc, format: format}
 }
 
 // run runs a script whose keys begin with those of the given number of boards.
 func (s *store) run(ctx context.Context, sc boardScript, boards int, keys script.Keys, args ...any) ([]string, error) {
-	reply, err := s.send(ctx, sc.noWait, sc.returnsWords, keys, args)
+	reply, err := s.send(ctx, sc.noWait, sc.format, keys, args)
 	if !areKeysRefused(err) {
 		return reply, err
 	}
-	if keys, err = s.withoutAbsent(ctx, boards, keys); err != nil {
+	keys, err = s.withoutAbsent(ctx, boards, keys)
+	if err != nil {
 		return nil, err
 	}
-	return s.send(ctx, sc.wait, sc.returnsWords, keys, args)
+	return s.send(ctx, sc.wait, sc.format, keys, args)
 }
 
 // send runs a script with exactly these keys.
-func (s *store) send(ctx context.Context, sc *script.Script, returnsWords bool, keys script.Keys, args []any) ([]string, error) {
-	if returnsWords {
+func (s *store) send(ctx context.Context, sc *script.Script, format replyFormat, keys script.Keys, args []any) ([]string, error) {
+	if format == wordsReply {
 		return sc.Words(ctx, s.client, keys, args...)
 	}
 	return sc.Strings(ctx, s.client, script.AnyLength, keys, args...)
@@ -50,8 +59,8 @@ func areKeysRefused(err error) bool {
 	return err != nil && (redis.IsTryAgainError(err) || redis.IsPermissionError(err))
 }
 
-// withoutAbsent returns keys in which each board stands in for its companions that do not exist or may
-// not be read. The companion of the store's own rule for ties stays.
+// withoutAbsent returns a copy of keys in which each missing or denied companion is replaced by the key of
+// its board. It keeps the companion that Options.Ties requires, because the script may have to create it.
 func (s *store) withoutAbsent(ctx context.Context, boards int, keys script.Keys) (script.Keys, error) {
 	found, err := s.probe(ctx, keys[:keysPerBoard*boards])
 	if err != nil {
@@ -66,27 +75,27 @@ func (s *store) withoutAbsent(ctx context.Context, boards int, keys script.Keys)
 	return present, nil
 }
 
-// ownCompanion returns the position of the key that the store's rule for ties needs, or that of the board.
+// ownCompanion returns the position of the companion that Options.Ties requires, or that of the board.
 func (s *store) ownCompanion() int {
 	switch s.options.Ties {
 	case Dense:
 		return scoresKey
 	case EarliestFirst:
-		return numbersKey
+		return tiePrefixesKey
 	}
 	return 0 // the board itself
 }
 
-// A keyState is what EXISTS tells of a key.
+// A keyState is the result of EXISTS for a key.
 type keyState uint8
 
 const (
 	keyAbsent keyState = iota + 1
 	keyPresent
-	keyDenied // by the ACL
+	keyDenied // outside the ACL
 )
 
-// probe asks for each key in a command of its own, which Redis answers even while the slot migrates.
+// probe checks each key with a separate EXISTS, which Redis answers even while the slot migrates.
 func (s *store) probe(ctx context.Context, keys script.Keys) (map[any]keyState, error) {
 	return rediscall.Retry(ctx, s.client, s.key, func(ctx context.Context) (map[any]keyState, error) {
 		cmds := make([]redis.Cmder, len(keys))

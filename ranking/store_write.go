@@ -16,7 +16,7 @@ import (
 )
 
 // Set, SetBest, SetMany, Replace, Remove and Clear leave the same board when they are executed twice, so
-// they are repeated after a lost reply. Increment, IncrementMany and the one script of a small Merge are
+// they are retried after a lost reply. Increment, IncrementMany and the one script of a small Merge are
 // sent once, and return ErrNoReply. IncrementOnce stores its reply with the score (see once.lua).
 
 // A verb is what write.lua does with a score.
@@ -28,7 +28,7 @@ const (
 	add  verb = "add"
 )
 
-// updateLength is how many values write.lua returns of each board.
+// updateLength is the number of values that write.lua returns for each board.
 const updateLength = 6
 
 // A change is one call of write.lua.
@@ -40,7 +40,7 @@ type change struct {
 	more      []any // further pairs of a score and a member
 }
 
-// write applies a change to boards. The reply lacks those that are closed.
+// write applies a change to boards. The reply omits windows that are closed.
 func (s *store) write(ctx context.Context, boards []*board, c change) ([]string, error) {
 	keys, sc := writeKeysOf(boards), writeScript
 	if slices.ContainsFunc(boards, (*board).isTimed) {
@@ -55,12 +55,13 @@ func (s *store) write(ctx context.Context, boards []*board, c change) ([]string,
 	}
 	args := s.writeArgs(make([]any, 0, 9), boards, c)
 	reply, err := s.run(ctx, sc, len(boards), keys, args...)
-	for range 2 * len(boards) { // a board can lose its new companion at once, to a Replace with other options
-		code, number := refusal(err)
+	// Each board gets two attempts, because a Replace with other options can delete a new score index.
+	for range 2 * len(boards) {
+		code, position := splitErrorReply(err)
 		if code != "NOSCORES" {
 			break
 		}
-		i, _ := strconv.Atoi(number)
+		i, _ := strconv.Atoi(position)
 		if err := s.buildScores(ctx, boards[i-1]); err != nil {
 			return nil, err
 		}
@@ -79,7 +80,7 @@ func (s *store) write(ctx context.Context, boards []*board, c change) ([]string,
 	return reply, nil
 }
 
-// writeArgs appends the arguments of write.lua. It omits what it can, which selects plain.lua.
+// writeArgs appends the arguments of write.lua. Omitting the optional ones selects the fast path, plain.lua.
 func (s *store) writeArgs(args []any, boards []*board, c change) []any {
 	if boards[0].period == 0 {
 		boards = nil // no windows
@@ -100,7 +101,7 @@ func (s *store) writeArgs(args []any, boards []*board, c change) []any {
 	return append(args, c.more...)
 }
 
-// parseUpdate reads what write.lua returned of one board.
+// parseUpdate reads what write.lua returned for one board.
 func parseUpdate(member string, reply []string) (Period, Update, error) {
 	var u Update
 	period, err1 := strconv.Atoi(reply[0])
@@ -126,7 +127,8 @@ func parseChanged(reply []string) (int64, error) {
 func (s *store) clear(ctx context.Context, b *board) error {
 	token, markers := rand.Text(), script.Keys{b.readKeys[versionKey], s.companion(b, "epoch")}
 	args := []any{s.order, s.ties, token}
-	if _, err := clearScript.noWait.Strings(ctx, s.client, script.AnyLength, slices.Concat(b.writeKeys, markers), args...); !areKeysRefused(err) {
+	_, err := clearScript.noWait.Strings(ctx, s.client, script.AnyLength, slices.Concat(b.writeKeys, markers), args...)
+	if !areKeysRefused(err) {
 		return err
 	}
 	// While the slot migrates, a new key needs a command of its own.
@@ -142,8 +144,8 @@ func (s *store) clear(ctx context.Context, b *board) error {
 	return nil
 }
 
-// removeAll removes members from boards, not too many at once. Unless from is empty, it returns a page
-// of the index: the names and expiries of windows that expire at that time or later.
+// removeAll removes members from boards, in batches. If from is a time in ms, it also returns one page
+// of the window index: the name and expiry of each window that expires at that time or later.
 func (s *store) removeAll(ctx context.Context, boards []*board, members []string, from string) ([]string, error) {
 	if len(boards) == 0 {
 		return s.remove(ctx, nil, nil, from)
@@ -164,7 +166,7 @@ func (s *store) removeAll(ctx context.Context, boards []*board, members []string
 // remove runs remove.lua. If Redis refuses its keys, remove leaves out those that do not exist. A removal
 // needs none of them, so it works during a slot move even though a window of the future is always absent.
 func (s *store) remove(ctx context.Context, boards []*board, members []string, from string) ([]string, error) {
-	allKeys, allArgs := s.removal(boards, members, from, true)
+	allKeys, allArgs := s.removeArgs(boards, members, from, keyPresent)
 	reply, err := removeScript.noWait.Strings(ctx, s.client, script.AnyLength, allKeys, allArgs...)
 	if !areKeysRefused(err) {
 		return reply, err
@@ -174,11 +176,10 @@ func (s *store) remove(ctx context.Context, boards []*board, members []string, f
 		return nil, err
 	}
 	boards = slices.DeleteFunc(slices.Clone(boards), func(b *board) bool { return found[b.key] == keyAbsent })
-	hasIndex := found[s.index] != keyAbsent
-	if len(boards) == 0 && (from == "" || !hasIndex) {
+	if len(boards) == 0 && (from == "" || found[s.index] == keyAbsent) {
 		return nil, nil
 	}
-	keys, args := s.removal(boards, members, from, hasIndex)
+	keys, args := s.removeArgs(boards, members, from, found[s.index])
 	for i, key := range keys[:keysPerBoard*len(boards)] {
 		if role := i % keysPerBoard; found[key] == keyAbsent || (found[key] == keyDenied && role != s.ownCompanion()) {
 			keys[i] = keys[i-role]
@@ -187,20 +188,21 @@ func (s *store) remove(ctx context.Context, boards []*board, members []string, f
 	if log := keysPerBoard * len(boards); found[keys[log]] != keyPresent {
 		keys[log] = keys[0]
 	}
-	if reply, err = removeScript.noWait.Strings(ctx, s.client, script.AnyLength, keys, args...); err == nil || !redis.IsTryAgainError(err) {
+	reply, err = removeScript.noWait.Strings(ctx, s.client, script.AnyLength, keys, args...)
+	if err == nil || !redis.IsTryAgainError(err) {
 		return reply, err
 	}
 	// Some keys have moved already. Absent ones may be created while the call waits for the others.
 	return removeScript.wait.Strings(ctx, s.client, script.AnyLength, allKeys, allArgs...)
 }
 
-// removal returns the keys and arguments of remove.lua.
-func (s *store) removal(boards []*board, members []string, from string, hasIndex bool) (script.Keys, []any) {
-	keys := script.Keys{s.index} // without boards, the index stands in for the log
+// removeArgs returns the keys and arguments of remove.lua.
+func (s *store) removeArgs(boards []*board, members []string, from string, index keyState) (script.Keys, []any) {
+	keys := script.Keys{s.index} // without boards, the index takes the place of the removal log
 	if len(boards) > 0 {
 		keys = append(writeKeysOf(boards), s.removals)
 	}
-	if !hasIndex {
+	if index == keyAbsent {
 		from = ""
 	} else if from != "" || slices.ContainsFunc(boards, (*board).isTimed) {
 		keys = append(keys, s.index)
@@ -224,7 +226,7 @@ func (s *store) trim(ctx context.Context, b *board, keep int64) (int64, error) {
 	return strconv.ParseInt(reply[0], 10, 64)
 }
 
-// buildScores builds the companion. Redis keeps the progress, so a later call continues if ctx ends.
+// buildScores builds the score index for Dense. Redis keeps the progress, so a later call continues if ctx ends.
 func (s *store) buildScores(ctx context.Context, b *board) error {
 	keys := append(slices.Clip(b.writeKeys), s.companion(b, "drafted"))
 	for {
@@ -235,27 +237,31 @@ func (s *store) buildScores(ctx context.Context, b *board) error {
 	}
 }
 
-// checkDatabase returns an error unless the client of a source sees a key that s creates beside it.
-// Addresses cannot tell: a server can have several, and all Sentinel clients report the same.
+// checkDatabase returns an error unless s and other use the same database. It creates a key through one
+// client and looks for it through the other. Comparing addresses would not work: a server can have several,
+// and all Sentinel clients report the same one.
 func (s *store) checkDatabase(ctx context.Context, other *store, at *board) error {
 	keys := script.Keys{at.key, other.keyOf("staged") + ":" + rand.Text()}
 	if _, err := scratchScript.wait.Ints(ctx, s.client, 1, keys, s.order, s.ties, "create"); err != nil {
 		return err
 	}
-	defer s.discard(ctx, discardTime, leftovers{beside: at.key, keys: keys[1:]})
+	defer s.discard(ctx, discardTime, tempKeys{routingKey: at.key, keys: keys[1:]})
 	seen, err := scratchScript.wait.Ints(ctx, other.client, 1, keys, s.order, s.ties, "count")
-	if err == nil && seen[0] == 0 {
+	if err != nil {
+		return err
+	}
+	if seen[0] == 0 {
 		return fmt.Errorf("%q is in another database or on another server: copy it with Replace", at.key)
 	}
-	return err
+	return nil
 }
 
-// deleteLeftovers makes one attempt to delete temporary keys.
-func (s *store) deleteLeftovers(ctx context.Context, l leftovers) error {
+// deleteTempKeys makes one attempt to delete temporary keys.
+func (s *store) deleteTempKeys(ctx context.Context, temp tempKeys) error {
 	args := []any{s.order, s.ties, "delete"}
-	keys, argsWithLog := append(script.Keys{l.beside}, l.keys...), args
-	if l.nameInLog != "" {
-		keys, argsWithLog = append(keys, s.removals), append(args, l.nameInLog)
+	keys, argsWithLog := append(script.Keys{temp.routingKey}, temp.keys...), args
+	if temp.nameInLog != "" {
+		keys, argsWithLog = append(keys, s.removals), append(args, temp.nameInLog)
 	}
 	_, err := scratchScript.noWait.Strings(ctx, s.client, script.AnyLength, keys, argsWithLog...)
 	if err == nil || !redis.IsTryAgainError(err) {

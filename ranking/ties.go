@@ -7,7 +7,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 )
 
-// ranker returns a function that makes entries of consecutive rows, best first. The position of the
+// ranker returns a function that turns consecutive rows into entries, best first. The position of the
 // first row counts from 0, its rank from 1.
 //
 // With ByName and EarliestFirst, a rank is the position in the sorted set. With Competition it is the
@@ -18,10 +18,10 @@ func (s *store) ranker(position, rank int) func(member string, score float64) En
 	return func(member string, score float64) Entry {
 		position++
 		switch {
-		case first:
+		case first: // Redis has ranked it
 		case ties == ByName || ties == EarliestFirst:
 			rank = position
-		case score == last:
+		case score == last: // a tie shares the rank
 		case ties == Dense:
 			rank++
 		default:
@@ -32,19 +32,19 @@ func (s *store) ranker(position, rank int) func(member string, score float64) En
 	}
 }
 
-// numberLength is the length of what prelude.lua calls a number.
-const numberLength = 10
+// tiePrefixLength is the length of a tie prefix, which orders equal scores with EarliestFirst. See prelude.lua.
+const tiePrefixLength = 10
 
-// memberOf returns the member that is stored under the given name. It reports false if only the
-// board's companion can tell.
+// memberOf returns the member that is stored under the given name, without its tie prefix. It reports
+// false if the name is ambiguous, so that a script must look it up in the hash of tie prefixes.
 func (s *store) memberOf(name string) (member string, ok bool) {
-	if len(name) <= numberLength || (name[0] != boardfmt.HighestFirstMark && name[0] != boardfmt.LowestFirstMark) {
+	if len(name) <= tiePrefixLength || (name[0] != boardfmt.HighestFirstMark && name[0] != boardfmt.LowestFirstMark) {
 		return name, true
 	}
-	hasDigits := !strings.ContainsFunc(name[1:numberLength], func(r rune) bool { return r < '0' || r > 'o' })
-	mark := [...]byte{HighestFirst: boardfmt.HighestFirstMark, LowestFirst: boardfmt.LowestFirstMark}[s.options.Order]
-	if s.options.Ties == EarliestFirst && name[0] == mark {
-		return name[numberLength:], hasDigits
+	hasDigits := !strings.ContainsFunc(name[1:tiePrefixLength], func(r rune) bool { return r < '0' || r > 'o' })
+	orderByte := [...]byte{HighestFirst: boardfmt.HighestFirstMark, LowestFirst: boardfmt.LowestFirstMark}[s.options.Order]
+	if s.options.Ties == EarliestFirst && name[0] == orderByte {
+		return name[tiePrefixLength:], hasDigits
 	}
 	return name, !hasDigits
 }

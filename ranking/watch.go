@@ -14,7 +14,7 @@ import (
 // at the given interval. Watchers of the same n entries in a process share one poll, so even the
 // first entries can be as old as the interval.
 //
-// An error does not end it: leave the loop, or wait for the next poll. After an error, the entries
+// An error does not end the iteration: break out of the loop, or wait for the next poll. After an error, the entries
 // are yielded again even if they are the same.
 func (b *Leaderboard) Watch(ctx context.Context, n int, every time.Duration) iter.Seq2[[]Entry, error] {
 	return func(yield func([]Entry, error) bool) {
@@ -53,9 +53,9 @@ func (b *Leaderboard) Watch(ctx context.Context, n int, every time.Duration) ite
 // watchers are the calls of Watch for the same entries. One of them polls for all.
 type watchers struct {
 	key     watchKey
-	count   int           // guarded by watched
-	polling chan struct{} // holds a token during a poll
-	last    poll          // guarded by polling
+	count   int           // number of calls; guarded by watched
+	polling chan struct{} // semaphore, held during a poll
+	last    poll          // latest poll; guarded by polling
 }
 
 type poll struct {
@@ -104,7 +104,8 @@ func (b *Leaderboard) joinWatchers(n int) *watchers {
 func (w *watchers) leave() {
 	watched.Lock()
 	defer watched.Unlock()
-	if w.count--; w.count == 0 {
+	w.count--
+	if w.count == 0 {
 		delete(watched.all, w.key)
 	}
 }
@@ -122,7 +123,7 @@ func (w *watchers) latest(ctx context.Context, b *Leaderboard, n int, every time
 	}
 	top, err := b.Top(ctx, n)
 	if ctx.Err() != nil {
-		return poll{} // the context is this watcher's own
+		return poll{} // one watcher's cancellation must not become the result for the others
 	}
 	w.last = poll{top, err, time.Now()}
 	return w.last

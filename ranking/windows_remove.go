@@ -10,8 +10,8 @@ import (
 	"github.com/redispatterns/redispatterns/ranking/internal/check"
 )
 
-// drift is how far the estimated time of Redis may be off.
-const drift = time.Minute
+// maxClockError is how far the estimated time of Redis may be off.
+const maxClockError = time.Minute
 
 // Remove removes members from all windows that still exist, including those that were written with
 // another Keep, Location or WeekStart, or for a Period that w does not have.
@@ -22,22 +22,22 @@ func (w *Windows) Remove(ctx context.Context, members ...string) error {
 	if slices.Contains(members, "") {
 		return w.wrap("remove", check.ErrEmptyMember)
 	}
-	return w.wrap("remove", w.erase(ctx, members))
+	return w.wrap("remove", w.removeEverywhere(ctx, members))
 }
 
-// erase begins with the windows that the options imply, because a stored window need not have an entry in
-// the index. The same round trip reads the index, which usually has no others.
-func (w *Windows) erase(ctx context.Context, members []string) error {
-	now, err := w.time(ctx, time.Time{})
+// removeEverywhere begins with the windows that the options imply, because the window index may lack a
+// stored window. The same round trip reads the index, which usually lists no others.
+func (w *Windows) removeEverywhere(ctx context.Context, members []string) error {
+	now, err := w.timeOrNow(ctx, time.Time{})
 	if err != nil {
 		return err
 	}
 	var boards []*board
 	for _, window := range w.windows {
-		boards = append(boards, w.kept(window, now)...)
+		boards = append(boards, w.keptBoards(window, now)...)
 	}
 	visited := map[string]bool{}
-	from := strconv.FormatInt(now.Add(-drift).UnixMilli(), 10)
+	from := strconv.FormatInt(now.Add(-maxClockError).UnixMilli(), 10)
 	for len(boards) > 0 || from != "" {
 		listed, err := w.removeAll(ctx, boards, members, from)
 		if err != nil {
@@ -59,16 +59,16 @@ func (w *Windows) erase(ctx context.Context, members []string) error {
 	return nil
 }
 
-// kept returns the boards of a window that can have members: the next one, the current one, and
+// keptBoards returns the boards of a window that can have members: the next one, the current one, and
 // those before that have not expired.
-func (w *Windows) kept(window Window, now time.Time) []*board {
+func (w *Windows) keptBoards(window Window, now time.Time) []*board {
 	if window.Period == AllTime {
 		return []*board{w.boardAt(window, now)}
 	}
 	var boards []*board
-	for at := window.span(now.Add(drift)).end; ; {
+	for at := window.span(now.Add(maxClockError)).end; ; {
 		b := w.newBoard(window, at)
-		if b.expires < now.Add(-drift).UnixMilli() {
+		if b.expires < now.Add(-maxClockError).UnixMilli() {
 			return boards
 		}
 		boards = append(boards, b)

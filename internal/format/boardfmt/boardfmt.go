@@ -1,5 +1,5 @@
-// Package boardfmt names the Redis keys of leaderboards, and takes such names apart. Packages ranking and
-// sharded write these keys, and the operator's command finds them.
+// Package boardfmt names the Redis keys of leaderboards, and parses such names. Packages ranking and
+// sharded write these keys, and the redispatterns CLI finds them.
 //
 // The board "game" with the default prefix has keys such as these:
 //
@@ -27,12 +27,12 @@ const DefaultPrefix = "ranking:"
 
 // These roles of companions reveal the rule for ties.
 const (
-	Scores      = "scores"  // of Dense
-	TiePrefixes = "numbers" // of EarliestFirst
+	Scores      = "scores"  // score index, for Dense
+	TiePrefixes = "numbers" // hash of tie prefixes, for EarliestFirst
 )
 
-// Each value in TiePrefixes begins with the mark of the order that has written it. Package ranking shows
-// a whole number in lua/include/change.lua.
+// The first byte of a tie prefix shows which Order wrote it. ranking/lua/include/change.lua has an example
+// of a whole prefix.
 const (
 	HighestFirstMark = 0x00
 	LowestFirstMark  = 0xff
@@ -78,8 +78,8 @@ func ShardPrefix(prefix string, n int, tag string) string {
 
 // untag returns the key of the board that has the given tagged form, or "".
 func untag(tagged string) string {
-	_, behindNumber, _ := strings.Cut(tagged, "}")
-	for _, board := range []string{strings.TrimSuffix(strings.TrimPrefix(tagged, "{"), "}"), behindNumber, tagged} {
+	_, afterTag, _ := strings.Cut(tagged, "}")
+	for _, board := range []string{strings.TrimSuffix(strings.TrimPrefix(tagged, "{"), "}"), afterTag, tagged} {
 		if KeysOf("", board).tagged == tagged {
 			return board
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A Key is what the name of a Redis key tells about it.
+// A Key is the parsed name of a Redis key.
 type Key struct {
 	// Prefix is Options.Prefix of the key's board. It is longer than the one given to Parse if the key
 	// shows that.
@@ -18,7 +18,7 @@ type Key struct {
 	Board  string
 	Window Window
 
-	Shards      int    // how many the board has, if the key is one of them
+	Shards      int    // number of shards of the board, if the key is a shard
 	ShardPrefix string // the prefix of that shard as a board of its own
 
 	// NeedsTTL is true if the key is always written with a TTL. Other keys may have one.
@@ -36,7 +36,7 @@ var (
 	}
 )
 
-// Parse takes a key apart. It reports false unless the key is a board or a companion below the prefix.
+// Parse parses the name of a key. It reports false unless the key is a board or a companion below the prefix.
 // Any key can be a board by its name, so only its type proves that it is one.
 func Parse(key, prefix string) (Key, bool) {
 	name, ok := strings.CutPrefix(key, prefix)
@@ -46,7 +46,7 @@ func Parse(key, prefix string) (Key, bool) {
 	if name[0] == '~' {
 		return parseSpecial(key, prefix)
 	}
-	// A companion repeats its prefix, which tells it from a board with a ~ in its name.
+	// A companion repeats its prefix, which distinguishes it from a board with a ~ in its name.
 	if i := strings.Index(name, "~"); i >= 0 {
 		longer, rest := prefix+name[:i], name[i:]
 		if k, ok := parseSpecial(key, longer); ok && (strings.Contains(rest, longer) || shardPart.MatchString(rest)) {

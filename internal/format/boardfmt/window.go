@@ -7,7 +7,7 @@ import (
 )
 
 // A Window identifies the board of one hour, day, week or month. The zero Window is the board itself,
-// which is also that of all time.
+// which is also the all-time board.
 type Window struct {
 	Kind  string // one of the constants below
 	Label string
@@ -15,7 +15,7 @@ type Window struct {
 
 // The kinds of windows, each with an example of its label.
 const (
-	Hourly  = "hourly"  // "2026-08-09T11:00", its beginning in UTC, because local hours can come twice
+	Hourly  = "hourly"  // "2026-08-09T11:00", its beginning in UTC, because local hours can repeat
 	Daily   = "daily"   // "2026-08-09", a local date
 	Weekly  = "weekly"  // "2026-W32" for an ISO week; its first day if it does not begin on Monday
 	Monthly = "monthly" // "2026-08"
@@ -48,7 +48,7 @@ func (w Window) Begin() (time.Time, bool) {
 	return begin, err == nil && w.Label != "" && Label(w.Kind, begin) == w.Label
 }
 
-// Name returns the name of w in the index of windows, such as "daily:2026-08-09" or "alltime".
+// Name returns the name of w in the window index, such as "daily:2026-08-09" or "alltime".
 func (w Window) Name() string {
 	if w == (Window{}) {
 		return "alltime"

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// MaxLength is the most bytes that a write accepts in a name, a member or an operation.
+// MaxLength is the maximum length in bytes that a write accepts for a name, a member or an operation.
 const MaxLength = 64 << 10
 
-// ErrEmptyMember is the only error for a member that is read or removed: stored ones may be longer
-// than MaxLength.
+// ErrEmptyMember rejects an empty member in a read or a removal. These do not check the length, because
+// stored members may be longer than MaxLength.
 var ErrEmptyMember = errors.New("the member is empty")
 
 // Text checks a name, a member or an operation that is about to be written.
