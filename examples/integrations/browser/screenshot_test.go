@@ -22,7 +22,7 @@ func TestScreenshot(t *testing.T) {
 	p.eventually(`text("#arrive") === "Resume scores"`)
 	p.holderIsPausedTooLong()
 	p.burstAtEdge()
-	for !value[bool](p, `text("[data-way=fixed] .most") === "peak: 20 in 10 s"`) {
+	for !value[bool](p, `$("[data-way=fixed] .most").classList.contains("over")`) {
 		p.burstAtEdge() // again, if the machine was late for the edge
 	}
 	p.click(`#scoring button[value="100"]`)
