@@ -28,3 +28,12 @@ func (l *Limiter) resetInRedis(ctx context.Context, req meter.Request) error {
 	}
 	return l.algorithm.Reset(ctx, req.Key, req.Limits)
 }
+
+// correctInRedis changes the cost of an event. With Options.Prefetch, an increase also counts against
+// the events that this process holds.
+func (l *Limiter) correctInRedis(ctx context.Context, c meter.Correction) error {
+	if l.prefetcher != nil {
+		return l.prefetcher.Correct(ctx, c)
+	}
+	return l.algorithm.Correct(ctx, c)
+}

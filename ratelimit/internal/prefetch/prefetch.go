@@ -60,6 +60,7 @@ type demand struct {
 	calls, callsBefore int           // in this period and the last
 	remaining          int           // in the last reply of Redis, or 0 after an error
 	stock              *stock        // nil unless events are held
+	latest             *stock        // stock of the latest fetch, even while that is in flight
 	busy               chan struct{} // nil unless a fetch or refund is under way, and closed at its end
 	resets             int           // under way
 	pausedUntil        time.Time     // No fetch begins earlier.
@@ -133,12 +134,13 @@ func (p *Prefetcher) plan(req meter.Request) (*demand, fetchFunc) {
 	// A stock should be used up in half its time, and leave half of what remains to other processes.
 	extra := req.N * min(calls/2, most/req.N, k.remaining/2/req.N)
 	old := k.stock
-	isNeeded := old == nil || (old.left < req.N && slices.Equal(old.limits, req.Limits))
+	isNeeded := old == nil || (old.available() < req.N && slices.Equal(old.limits, req.Limits))
 	if extra == 0 || !isNeeded || k.busy != nil || k.resets > 0 || time.Now().Before(k.pausedUntil) {
 		return k, nil
 	}
-	k.stock, k.busy = nil, make(chan struct{})
-	return k, func(ctx context.Context) (meter.Decision, error) { return p.fetch(ctx, k, old, req, extra) }
+	s := &stock{limits: req.Limits, left: extra, budget: most}
+	k.stock, k.latest, k.busy = nil, s, make(chan struct{})
+	return k, func(ctx context.Context) (meter.Decision, error) { return p.fetch(ctx, k, old, s, req) }
 }
 
 // await makes a fetch that outlasts its caller. If a caller that hangs up could end it, the reply

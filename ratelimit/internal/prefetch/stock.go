@@ -18,9 +18,12 @@ type stock struct {
 	asked    time.Time     // Redis counted the events no earlier.
 	life     time.Duration // from asked
 	expiry   *time.Timer
-	left     int
-	overrun  int // what corrections have added to the key since the fetch
+	left     int // events that no caller has got yet
+	budget   int // cost that the stock may still allow; see correct.go
 }
+
+// available returns how many events the stock can still allow.
+func (s *stock) available() int { return min(s.left, s.budget) }
 
 // mostHeld returns how many events a stock may have: 1% of the smallest limit.
 func mostHeld(limits []quota.Limit) int {
@@ -43,11 +46,12 @@ func (p *Prefetcher) Take(req meter.Request) (meter.Decision, bool) {
 		return meter.Decision{}, false
 	}
 	s, age := k.stock, time.Since(k.stock.asked)
-	if age >= s.life || s.left < req.N || !slices.Equal(s.limits, req.Limits) { // The timer may be late.
+	if age >= s.life || s.available() < req.N || !slices.Equal(s.limits, req.Limits) { // The timer may be late.
 		p.mu.Unlock()
 		return meter.Decision{}, false
 	}
 	k.calls++
+	s.budget -= req.N
 	left := s.left - req.N
 	if s.left = left; left == 0 {
 		k.stock = nil
@@ -57,35 +61,19 @@ func (p *Prefetcher) Take(req meter.Request) (meter.Decision, bool) {
 	return aged(s.decision, left, age), true
 }
 
-// Overrun notes a correction. Once events have cost 1% of the limit more than was counted for them, the
-// stock may stand for far more than that, so it is given back and Redis decides for a while.
-func (p *Prefetcher) Overrun(c meter.Correction) {
-	if p == nil || c.To <= c.Cost {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if k := p.hot[c.Key]; k != nil && k.stock != nil {
-		if k.stock.overrun += c.To - c.Cost; k.stock.overrun > mostHeld(c.Limits) {
-			p.retireLocked(k)
-			k.pausedUntil = time.Now().Add(p.config.Hold)
-		}
-	}
-}
-
-// fetch refunds the old stock, if any, and asks for the events of req and extra ones, which become the
-// new stock. The caller has made k busy.
-func (p *Prefetcher) fetch(ctx context.Context, k *demand, old *stock, req meter.Request, extra int) (meter.Decision, error) {
+// fetch refunds the old stock, if any, and asks for the events of req and those of s, which becomes
+// the new stock. The caller has made k busy.
+func (p *Prefetcher) fetch(ctx context.Context, k *demand, old, s *stock, req meter.Request) (meter.Decision, error) {
 	if old != nil {
 		p.refund(k.key, old)
 	}
-	s := &stock{limits: req.Limits, asked: time.Now(), left: extra}
-	req.N += extra
+	s.asked = time.Now()
+	req.N += s.left
 	d, err := p.config.Counter.Decide(ctx, req)
 	isCounted := err == nil && d.Counted
 	if isCounted {
 		s.decision, s.life = d, p.lifeOf(d, req.Limits)
-		d = aged(d, extra, 0)
+		d = aged(d, s.left, 0)
 	}
 
 	p.mu.Lock()
