@@ -67,8 +67,12 @@ func (w *waiter) hasWindows(source Source) bool {
 func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, time.Time) {
 	req, per := w.req, w.req.Limits[0].Per
 	for time.Until(due) > max(per, meter.ReserveAhead) {
-		w.nap(ctx, meter.ReserveAhead)
-		if ctx.Err() != nil {
+		pause := meter.ReserveAhead
+		if w.Previous() == w.ReservedAt() {
+			pause = time.Until(due)
+		}
+		w.nap(ctx, pause)
+		if ctx.Err() != nil || !time.Now().Before(due) {
 			break
 		}
 		req.ApproximateRetry, req.NotBefore, req.MaxWait = true, w.Previous(), max(time.Until(due)-per/2, 0)

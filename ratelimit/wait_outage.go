@@ -71,3 +71,9 @@ func (w *waiter) withLostReply(err error) error {
 	}
 	return err
 }
+
+// isClientClosed reports whether a peek failed because the client is closed. That is the only way for
+// Redis to be unavailable that is not a transient outage.
+func isClientClosed(err error) bool {
+	return errors.Is(err, ErrUnavailable) && !redisstore.IsOutage(err)
+}
