@@ -68,14 +68,14 @@ func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, t
 	req, per := w.req, w.req.Limits[0].Per
 	for time.Until(due) > max(per, meter.ReserveAhead) {
 		pause := meter.ReserveAhead
-		if w.Previous() == w.ReservedAt() {
+		if w.PreviousReservation() == w.ReservedAt() {
 			pause = time.Until(due)
 		}
 		w.nap(ctx, pause)
 		if ctx.Err() != nil || !time.Now().Before(due) {
 			break
 		}
-		req.ApproximateRetry, req.NotBefore, req.MaxWait = true, w.Previous(), max(time.Until(due)-per/2, 0)
+		req.ApproximateRetry, req.NotBefore, req.MaxWait = true, w.PreviousReservation(), max(time.Until(due)-per/2, 0)
 		if req.NotBefore == w.ReservedAt() {
 			continue
 		}
@@ -92,7 +92,7 @@ func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, t
 			due = time.Now().Add(d.Wait)
 			r.event.cancel(ctx)
 			r = w.limiter.result(req, d)
-			w.Hold(d.Record.At)
+			w.SetReserved(d.Record.At)
 		}
 	}
 	return r, due

@@ -33,7 +33,7 @@ func (w *waiter) isPatient() bool {
 // awaitRecovery returns when Redis replies again, or the waiter's patience ends. It only peeks, because each
 // request whose reply is lost may count the events once more.
 func (w *waiter) awaitRecovery(ctx context.Context, cause error) {
-	w.Failed(cause)
+	w.NoteOutage(cause)
 	w.limiter.log.delayed(ctx, cause)
 	for redisstore.IsOutage(cause) && w.isPatient() && rediscall.Sleep(ctx, outagePause) {
 		_, cause = w.limiter.decideInRedis(ctx, w.req.AsPeek())
