@@ -9,18 +9,38 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit/internal/meter"
 )
 
-// This file has the parts of Wait that only a lone fixed window needs. Its waiters reserve many windows
-// ahead, so they must give back what they abandon, and use what others have given back.
+// This file has the parts of Wait that only a single fixed window needs. It has a count for each window,
+// so it can give back any reservation, and its waiters may reserve many windows ahead. In return, they
+// must give back what they abandon, and move up into the windows that others have freed.
+
+const (
+	// windowsAhead is how many windows ahead any waiter may reserve.
+	windowsAhead = 10
+
+	// moveUpInterval is how often a waiter checks whether an earlier window has been freed.
+	moveUpInterval = time.Second
+
+	// cancelGrace is how long a canceled waiter stays to give back its reservation, in case its process
+	// is about to exit.
+	cancelGrace = 50 * time.Millisecond
+)
+
+// isSingleFixedWindow reports whether the source counts in the fixed windows of a single limit. Only Redis
+// does: FailLocal keeps no count for each future window.
+func (w *waiter) isSingleFixedWindow(source Source) bool {
+	rules := w.limiter.rules
+	return source == FromRedis && len(rules) == 1 && (rules[0].Algorithm == meter.FixedWindow || w.req.Limits[0].IsCalendar())
+}
 
 // decideOrUndo is like decide, but if ctx is canceled meanwhile, it still reads the reply and gives the
-// events back. Otherwise abandoned requests could fill all near windows.
+// events back. Otherwise abandoned requests could fill all windows within windowsAhead.
 func (l *Limiter) decideOrUndo(ctx context.Context, req meter.Request) (Result, error) {
 	var r Result
 	var err error
-	offer := make(chan struct{}) // unbuffered, so that the result is either taken or undone
-	gone, done := make(chan struct{}), make(chan struct{})
+	delivered := make(chan struct{}) // unbuffered, so that the result is either received or undone
+	abandoned, finished := make(chan struct{}), make(chan struct{})
 	go func() {
-		defer close(done)
+		defer close(finished)
 		detached := context.WithoutCancel(ctx)
 		if deadline, ok := ctx.Deadline(); ok {
 			var stop context.CancelFunc
@@ -29,25 +49,25 @@ func (l *Limiter) decideOrUndo(ctx context.Context, req meter.Request) (Result, 
 		}
 		r, err = l.decide(detached, req)
 		select {
-		case offer <- struct{}{}:
-		case <-gone:
+		case delivered <- struct{}{}:
+		case <-abandoned:
 			if r.event != nil {
 				r.event.cancel(ctx)
 			}
 		}
 	}()
 	select {
-	case <-offer:
+	case <-delivered:
 		return r, err
 	case <-ctx.Done():
 	}
-	if !errors.Is(ctx.Err(), context.Canceled) { // the deadline ends the request too
-		<-offer
+	if !isCanceled(ctx) { // The deadline ends the request too.
+		<-delivered
 		return r, err
 	}
-	close(gone)
+	close(abandoned)
 	select {
-	case <-done:
+	case <-finished:
 		if !errors.Is(err, ErrNoReply) && !errors.Is(r.cause, ErrNoReply) {
 			return Result{}, ctx.Err()
 		}
@@ -56,30 +76,28 @@ func (l *Limiter) decideOrUndo(ctx context.Context, req meter.Request) (Result, 
 	return Result{}, fmt.Errorf("%w: %w", ErrNoReply, ctx.Err())
 }
 
-// hasWindows reports whether the source counts in the fixed windows of a single limit.
-func (w *waiter) hasWindows(source Source) bool {
-	rules := w.limiter.rules
-	return source == FromRedis && len(rules) == 1 && (rules[0].Algorithm == meter.FixedWindow || w.req.Limits[0].IsCalendar())
-}
-
-// moveUp trades a reservation for one in an earlier fixed window that canceled waiters have freed.
-// The first waiter of each window looks once a second, and the others follow when it has moved.
+// moveUp trades a reservation for one in an earlier window that canceled waiters have freed, for as long
+// as there is an earlier window. It returns the final reservation and when that is due.
+//
+// Only the first waiter of each window polls Redis. When it moves, the line wakes the next one.
 func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, time.Time) {
-	req, per := w.req, w.req.Limits[0].Per
-	for time.Until(due) > max(per, meter.ReserveAhead) {
-		pause := meter.ReserveAhead
-		if w.PreviousReservation() == w.ReservedAt() {
+	req, window := w.req, w.req.Limits[0].Per
+	req.ApproximateRetry = true
+	for time.Until(due) > max(window, moveUpInterval) {
+		pause := moveUpInterval
+		if w.ticket.PreviousReservation() == w.ticket.ReservedAt() {
 			pause = time.Until(due)
 		}
-		w.nap(ctx, pause)
+		w.sleepOrWake(ctx, pause)
 		if ctx.Err() != nil || !time.Now().Before(due) {
 			break
 		}
-		req.ApproximateRetry, req.NotBefore, req.MaxWait = true, w.PreviousReservation(), max(time.Until(due)-per/2, 0)
-		if req.NotBefore == w.ReservedAt() {
+		req.NotBefore = w.ticket.PreviousReservation()
+		if req.NotBefore == w.ticket.ReservedAt() { // An earlier waiter is still in the same window.
 			continue
 		}
-		if !w.isReserved(ctx, due) {
+		req.MaxWait = max(time.Until(due)-window/2, 0) // any earlier window, with a margin for latency
+		if !w.isStillReserved(ctx, due) {
 			break
 		}
 		// Without its reply, the new reservation could not be canceled.
@@ -92,17 +110,18 @@ func (w *waiter) moveUp(ctx context.Context, r Result, due time.Time) (Result, t
 			due = time.Now().Add(d.Wait)
 			r.event.cancel(ctx)
 			r = w.limiter.result(req, d)
-			w.SetReserved(d.Record.At)
+			w.ticket.SetReserved(d.Record.At)
 		}
 	}
 	return r, due
 }
 
-// isReserved reports whether the waiter's window still has its events. After Reset it has not, and
-// moving up would count them anew.
-func (w *waiter) isReserved(ctx context.Context, due time.Time) bool {
+// isStillReserved reports whether the waiter's window still counts its events. After Reset it does not,
+// and moving up would count them again.
+func (w *waiter) isStillReserved(ctx context.Context, due time.Time) bool {
 	req, limit := w.req.AsPeek(), w.req.Limits[0]
-	req.ApproximateRetry, req.NotBefore, req.N = true, w.ReservedAt(), limit.Events-w.req.N+1 // fits only without them
+	req.ApproximateRetry, req.NotBefore = true, w.ticket.ReservedAt()
+	req.N = limit.Events - w.req.N + 1 // fits into the window only if the waiter's events are gone
 	d, err := w.limiter.algorithm.Decide(ctx, req)
 	return err == nil && d.Wait > time.Until(due)+limit.Per/2
 }

@@ -15,6 +15,31 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
+// This is the example in the comment at the top of wait.go.
+func TestTwoProcessesAndThreeWaiters(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		process := func() *ratelimit.Limiter {
+			return must(t)(algorithms["token bucket"](client(t, s), "x", ratelimit.Limit{Events: 1, Per: 10 * time.Second}, nil))
+		}
+		p, q, began := process(), process(), time.Now()
+		nextFreeSlot := func() time.Duration { return time.Since(began) + peek(t, q, "u").RetryAfter }
+		take(t, p, "u", 1)
+		a := startWait(p, "u", 1)
+		redistest.Sleep(time.Second)
+		b := startWait(p, "u", 1)
+		redistest.Sleep(time.Second)
+		c := startWait(q, "u", 1)
+		redistest.Sleep(7*time.Second - time.Millisecond)
+		require.Equal(t, 30*time.Second, nextFreeSlot())
+		redistest.Sleep(time.Millisecond)
+		require.Equal(t, 40*time.Second, nextFreeSlot(), "B reserves at 9s")
+		for i, w := range []*waitCall{a, c, b} {
+			require.Equal(t, time.Duration(i+1)*10*time.Second, w.served(t).Sub(began))
+		}
+	})
+}
+
 // A busyProcess has a network of its own, and workers that call Wait in a loop.
 type busyProcess struct {
 	network *redistest.Network
