@@ -2,13 +2,13 @@ package meter
 
 import "time"
 
-// Anchored is a window that began with the first event of a key. It has not begun while Used is 0.
+// Anchored is the state of a window that starts at a key's first event. It has not started while Used is 0.
 type Anchored struct {
 	Limit, Used int
-	Left        time.Duration // The window ends after this time.
+	Left        time.Duration // time until the window ends
 }
 
-// Status returns how a key stands that wants n events. For 0, nothing has to wait.
+// Status returns the key's status for a request of n events. If n is 0, RetryAfter is 0.
 func (a Anchored) Status(n int) Status {
 	s := Status{Limit: a.Limit, Remaining: max(a.Limit-a.Used, 0)}
 	if a.Used > 0 {

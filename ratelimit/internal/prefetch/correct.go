@@ -35,7 +35,7 @@ func (p *Prefetcher) charge(c meter.Correction, alreadyCharged *stock) *stock {
 	if s := k.latest; s != nil && s != alreadyCharged {
 		s.budget = max(s.budget-increase, 0)
 	}
-	if increase >= mostHeld(c.Limits) {
+	if increase >= maxStock(c.Limits) {
 		// One such event spends a whole budget, so a new stock would only add a refund to each call.
 		k.pausedUntil = time.Now().Add(p.config.Hold)
 		if k.stock != nil {

@@ -1,9 +1,12 @@
 // Package prefetch counts events of hot keys ahead in Redis, and allows them from memory.
 //
-// Every event that it allows was counted first, at most one hold time earlier and in the same window. A
-// key has one stock, or one fetch or refund under way, or neither. So a process never holds more than
-// one stock's events, which are at most 1% of the limit. No call waits for the fetch of another: it asks
-// Redis as it would without this package.
+// A fetch asks Redis for a caller's events and some extra ones. The extra events are the key's stock. Later
+// calls take from the stock, and what is left after Config.Hold is refunded. So every allowed event was
+// counted first, at most Hold earlier and in the same window.
+//
+// A key has at most one of these at a time: a stock, a fetch in flight, or a refund in flight. A process
+// therefore holds at most one stock, which is at most 1% of the limit; correct.go keeps that bound when
+// costs are corrected. No call waits for another's fetch: it asks Redis as it would without this package.
 //
 // The number of keys is bounded. An idle Prefetcher keeps no key, timer or goroutine. The package may
 // import only meter and quota.
@@ -24,8 +27,8 @@ import (
 )
 
 const (
-	hotCalls = 8       // So many calls within one hold time make a key hot.
-	maxKeys  = 1 << 14 // So many cold keys are watched, and as many hot ones. Others are not prefetched.
+	hotCalls = 8       // calls within one Hold that make a key hot
+	maxKeys  = 1 << 14 // most cold keys that are tracked, and most hot ones; others are not prefetched
 )
 
 // A Counter counts events in Redis. Its calls must end within a timeout of its own.
@@ -40,8 +43,8 @@ type Config struct {
 	Counter    Counter
 	Rules      []meter.Rule
 	Hold       time.Duration               // how long events may be held
-	Refunded   func(key string, err error) // is called after each refund of unused events
-	ErrNoReply error                       // marks the error of a caller that leaves during its fetch
+	Refunded   func(key string, err error) // callback after each refund of unused events
+	ErrNoReply error                       // error to wrap for a caller that leaves during its fetch
 }
 
 // A Prefetcher stands between a limiter and its Counter. It is safe for concurrent use.
@@ -49,24 +52,24 @@ type Prefetcher struct {
 	config Config
 	seed   maphash.Seed
 
-	mu   sync.Mutex         // guards the maps, and the demands and stocks in them
-	cold map[uint64]uint8   // the calls in this period, by the hash of the key; nil while no tick is due
-	hot  map[string]*demand // by key
+	mu   sync.Mutex         // guards the maps, and the hotKeys and stocks in them
+	cold map[uint64]uint8   // calls since the last tick, by hash of the key; nil while no tick is scheduled
+	hot  map[string]*hotKey // hot keys
 }
 
-// A demand is what this process knows about a hot key.
-type demand struct {
+// A hotKey is the state of a hot key.
+type hotKey struct {
 	key                string
-	calls, callsBefore int           // in this period and the last
-	remaining          int           // in the last reply of Redis, or 0 after an error
-	stock              *stock        // nil unless events are held
+	calls, callsBefore int           // calls since the last tick, and in the period before
+	remaining          int           // Remaining in the latest reply of Redis, or 0 after an error
+	stock              *stock        // events that are held, or nil
 	latest             *stock        // stock of the latest fetch, even while that is in flight
-	busy               chan struct{} // nil unless a fetch or refund is under way, and closed at its end
-	resets             int           // under way
-	pausedUntil        time.Time     // No fetch begins earlier.
+	busy               chan struct{} // channel that the fetch or refund in flight closes, or nil
+	resets             int           // calls of Reset in flight
+	pausedUntil        time.Time     // earliest start of the next fetch
 }
 
-func (k *demand) isInUse() bool { return k.stock != nil || k.busy != nil || k.resets > 0 }
+func (k *hotKey) isInUse() bool { return k.stock != nil || k.busy != nil || k.resets > 0 }
 
 // New returns a Prefetcher. It starts nothing.
 func New(config Config) *Prefetcher { return &Prefetcher{config: config, seed: maphash.MakeSeed()} }
@@ -82,7 +85,8 @@ func (p *Prefetcher) Decide(ctx context.Context, req meter.Request) (meter.Decis
 		return p.config.Counter.Decide(ctx, req)
 	}
 	if fetch != nil {
-		if d, err := p.await(ctx, fetch); err != nil || d.Counted {
+		d, err := p.await(ctx, fetch)
+		if err != nil || d.Counted {
 			return d, err
 		}
 		// The larger request was denied, but the caller's own events may still fit.
@@ -92,7 +96,7 @@ func (p *Prefetcher) Decide(ctx context.Context, req meter.Request) (meter.Decis
 	k.remaining = d.Remaining
 	p.mu.Unlock()
 	if err == nil && !d.Counted {
-		d = postponed(d, req.Limits, p.config.Hold)
+		d = withMinWait(d, req.Limits, p.config.Hold)
 	}
 	return d, err
 }
@@ -100,19 +104,19 @@ func (p *Prefetcher) Decide(ctx context.Context, req meter.Request) (meter.Decis
 // A fetchFunc makes a fetch that plan has begun. It must be called once.
 type fetchFunc func(context.Context) (meter.Decision, error)
 
-// plan counts a call. It returns the demand of the key if that is hot, and a fetch if one is due.
-func (p *Prefetcher) plan(req meter.Request) (*demand, fetchFunc) {
-	most := mostHeld(req.Limits)
+// plan counts a call. It returns the state of the key if that is hot, and a fetch if one is due.
+func (p *Prefetcher) plan(req meter.Request) (*hotKey, fetchFunc) {
+	maxEvents := maxStock(req.Limits)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	k := p.hot[req.Key]
-	if k != nil && k.stock != nil && k.stock.left > most {
+	if k != nil && k.stock != nil && k.stock.left > maxEvents {
 		// The limit was lowered. The pause keeps two limits that take turns from fetching and refunding
 		// with every call.
 		p.retireLocked(k)
 		k.pausedUntil = time.Now().Add(p.config.Hold)
 	}
-	if req.N > most {
+	if req.N > maxEvents {
 		return nil, nil
 	}
 	if p.cold == nil {
@@ -132,18 +136,18 @@ func (p *Prefetcher) plan(req meter.Request) (*demand, fetchFunc) {
 		return nil, nil
 	}
 	// A stock should be used up in half its time, and leave half of what remains to other processes.
-	extra := req.N * min(calls/2, most/req.N, k.remaining/2/req.N)
+	extra := req.N * min(calls/2, maxEvents/req.N, k.remaining/2/req.N)
 	old := k.stock
 	isNeeded := old == nil || (old.available() < req.N && slices.Equal(old.limits, req.Limits))
 	if extra == 0 || !isNeeded || k.busy != nil || k.resets > 0 || time.Now().Before(k.pausedUntil) {
 		return k, nil
 	}
-	s := &stock{limits: req.Limits, left: extra, budget: most}
+	s := &stock{limits: req.Limits, left: extra, budget: maxEvents}
 	k.stock, k.latest, k.busy = nil, s, make(chan struct{})
 	return k, func(ctx context.Context) (meter.Decision, error) { return p.fetch(ctx, k, old, s, req) }
 }
 
-// await makes a fetch that outlasts its caller. If a caller that hangs up could end it, the reply
+// await runs a fetch, which continues even if ctx ends. If the caller could abort it, the reply
 // would be lost, and the extra events could be neither used nor refunded.
 func (p *Prefetcher) await(ctx context.Context, fetch fetchFunc) (meter.Decision, error) {
 	if ctx.Done() == nil {
@@ -177,12 +181,12 @@ func (p *Prefetcher) becomesHotLocked(key string) bool {
 	return false
 }
 
-func (p *Prefetcher) addLocked(key string) *demand {
+func (p *Prefetcher) addLocked(key string) *hotKey {
 	if p.hot == nil {
-		p.hot = map[string]*demand{}
+		p.hot = map[string]*hotKey{}
 	}
 	// The key may be part of a large string, such as a request body.
-	k := &demand{key: strings.Clone(key), remaining: math.MaxInt}
+	k := &hotKey{key: strings.Clone(key), remaining: math.MaxInt}
 	p.hot[k.key] = k
 	return k
 }
@@ -232,7 +236,8 @@ func (p *Prefetcher) Reset(ctx context.Context, key string, limits []quota.Limit
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if k.resets--; !k.isInUse() {
+	k.resets--
+	if !k.isInUse() {
 		delete(p.hot, key)
 	}
 	return err

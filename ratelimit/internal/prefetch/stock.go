@@ -10,23 +10,23 @@ import (
 	"github.com/redispatterns/redispatterns/ratelimit/internal/quota"
 )
 
-// A stock has events that Redis has counted and no caller has got yet. Only the counts change, and only
-// while the stock is that of a demand. Whoever removes it from there refunds what is left.
+// A stock holds events that Redis has counted and no caller has taken yet. After its fetch, only left and
+// budget change, under the Prefetcher's mutex. Whoever removes a stock from its hotKey refunds what is left.
 type stock struct {
-	decision meter.Decision
+	decision meter.Decision // reply to the fetch
 	limits   []quota.Limit
-	asked    time.Time     // Redis counted the events no earlier.
-	life     time.Duration // from asked
-	expiry   *time.Timer
-	left     int // events that no caller has got yet
-	budget   int // cost that the stock may still allow; see correct.go
+	asked    time.Time     // when the fetch was sent
+	life     time.Duration // how long after asked the events may be used
+	expiry   *time.Timer   // timer that refunds the stock at the end of its life
+	left     int           // events that no caller has taken yet
+	budget   int           // cost that the stock may still allow; see correct.go
 }
 
 // available returns how many events the stock can still allow.
 func (s *stock) available() int { return min(s.left, s.budget) }
 
-// mostHeld returns how many events a stock may have: 1% of the smallest limit.
-func mostHeld(limits []quota.Limit) int {
+// maxStock returns how many events a stock may have: 1% of the smallest limit.
+func maxStock(limits []quota.Limit) int {
 	size := math.MaxInt
 	for _, limit := range limits {
 		size = min(size, limit.Size())
@@ -46,14 +46,15 @@ func (p *Prefetcher) Take(req meter.Request) (meter.Decision, bool) {
 		return meter.Decision{}, false
 	}
 	s, age := k.stock, time.Since(k.stock.asked)
-	if age >= s.life || s.available() < req.N || !slices.Equal(s.limits, req.Limits) { // The timer may be late.
+	if age >= s.life || s.available() < req.N || !slices.Equal(s.limits, req.Limits) { // The expiry timer may be late.
 		p.mu.Unlock()
 		return meter.Decision{}, false
 	}
 	k.calls++
 	s.budget -= req.N
 	left := s.left - req.N
-	if s.left = left; left == 0 {
+	s.left = left
+	if left == 0 {
 		k.stock = nil
 		s.expiry.Stop()
 	}
@@ -63,7 +64,7 @@ func (p *Prefetcher) Take(req meter.Request) (meter.Decision, bool) {
 
 // fetch refunds the old stock, if any, and asks for the events of req and those of s, which becomes
 // the new stock. The caller has made k busy.
-func (p *Prefetcher) fetch(ctx context.Context, k *demand, old, s *stock, req meter.Request) (meter.Decision, error) {
+func (p *Prefetcher) fetch(ctx context.Context, k *hotKey, old, s *stock, req meter.Request) (meter.Decision, error) {
 	if old != nil {
 		p.refund(k.key, old)
 	}
@@ -113,7 +114,7 @@ func (p *Prefetcher) lifeOf(d meter.Decision, limits []quota.Limit) time.Duratio
 }
 
 // retireLocked removes the stock of k, and refunds it in the background.
-func (p *Prefetcher) retireLocked(k *demand) {
+func (p *Prefetcher) retireLocked(k *hotKey) {
 	s := k.stock
 	k.stock, k.busy = nil, make(chan struct{})
 	go func() {
@@ -147,9 +148,9 @@ func aged(d meter.Decision, left int, age time.Duration) meter.Decision {
 	return d
 }
 
-// postponed returns the denial of a hot key with a wait in which a stock can accrue. Otherwise the deny
+// withMinWait lengthens the wait in a hot key's denial, so that a stock can accrue. Otherwise the deny
 // cache would let a caller through to Redis for each single event that becomes available.
-func postponed(d meter.Decision, limits []quota.Limit, hold time.Duration) meter.Decision {
+func withMinWait(d meter.Decision, limits []quota.Limit, hold time.Duration) meter.Decision {
 	least := hold / 2
 	for _, limit := range limits {
 		if limit.Counts() {
