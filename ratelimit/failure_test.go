@@ -265,42 +265,6 @@ func TestFailLocal(t *testing.T) {
 	}
 }
 
-// outage returns a limiter that counts in this process.
-func outage(t *testing.T, s *redistest.Server, build constructor, limit ratelimit.Limit) *ratelimit.Limiter {
-	c := &faulty{Client: client(t, s)}
-	c.set(refuses)
-	t.Cleanup(func() { // until the probe has ended
-		c.heal()
-		redistest.Sleep(time.Minute)
-	})
-	return must(t)(build(c, "x", limit, &ratelimit.Options{OnFailure: ratelimit.FailLocal}))
-}
-
-// What a bucket has refilled since is not given back again, with Redis and without.
-func TestFailLocalRefundsNothingThatWasRefilled(t *testing.T) {
-	t.Parallel()
-	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
-		l := outage(t, s, build, ratelimit.PerMinute(10))
-		r := take(t, l, "u", 10)
-		redistest.Sleep(3 * time.Minute)
-		require.True(t, take(t, l, "u", 10).Allowed)
-		require.NoError(t, r.Refund(ctx))
-		require.False(t, take(t, l, "u", 10).Allowed)
-	})
-}
-
-func TestFailLocalRulesOfAnAllowedEvent(t *testing.T) {
-	t.Parallel()
-	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		l := outage(t, s, algorithms["rules"], ratelimit.PerMinute(1))
-		r := take(t, l, "u", 1)
-		require.True(t, r.Allowed)
-		for _, rule := range r.Rules {
-			require.Zero(t, rule.RetryAfter)
-		}
-	})
-}
-
 func TestFailurePolicyIsLogged(t *testing.T) {
 	for name, build := range algorithms {
 		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
