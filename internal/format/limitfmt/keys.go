@@ -1,8 +1,8 @@
-// Package limitfmt knows the names and values under which rate limits are stored. The limiters write
-// with it, and the command reads with it, so that the two cannot drift apart.
+// Package limitfmt defines the keys and values in which rate limits are stored. The limiters write with
+// it and the CLI reads with it, so the two cannot drift apart.
 //
-// What it returns is stored data: every release must find the keys and understand the tags of the
-// others. The package sends no command, and imports only rediskey from this module.
+// These formats must not change, because every release has to find the keys and understand the tags of
+// the others. The package sends no command, and imports only rediskey from this module.
 package limitfmt
 
 import (
@@ -20,13 +20,14 @@ import (
 // Options.Prefix.
 func DefaultPrefix(namespace, name string) string { return namespace + "ratelimit:" + name + ":" }
 
-// maxKey is how long a key can be before it is shortened. Keys can come from clients, and both Redis
-// and the limiter's process remember them.
+// maxKey is the length above which a key is shortened. Keys can come from clients, and use memory both in
+// Redis and in the limiter's process.
 const maxKey = 256
 
-// StoredKey returns a caller's key, which is not empty, as it follows the prefix in Redis. One that is
-// too long, or that could name a companion of another key, ends in its hash. It is then longer than
-// any other.
+// StoredKey returns a caller's key, which must not be empty, in the form that follows the prefix in Redis.
+// Most keys are unchanged. A key that is too long, or that could name a companion of another key, is
+// replaced by one that ends in its hash. The replacement is longer than maxKey, so it cannot collide with
+// an unchanged key.
 func StoredKey(prefix, key string) string {
 	const kept = maxKey - 2*sha256.Size
 	switch {
@@ -40,9 +41,9 @@ func StoredKey(prefix, key string) string {
 
 // These are the kinds of companion keys, as rediskey.Companion takes them.
 const (
-	BlockKind    = "block"    // The key holds the end of a block.
-	ReservedKind = "reserved" // The key marks a fixed window behind which waiters have reserved.
-	RulesKind    = "rules"    // The key is the sibling of a hash of rules.
+	BlockKind    = "block"    // the end of a block
+	ReservedKind = "reserved" // the marker of a fixed window behind which waiters have reserved
+	RulesKind    = "rules"    // the sibling of a hash of rules
 )
 
 // SiblingKind returns the kind of the companion that a limit uses if another period or algorithm has
@@ -58,7 +59,7 @@ func IsSibling(redisKey, prefix, stored string) bool {
 }
 
 // WindowLabel returns the label, such as "2026-08-09T12:00", if redisKey is named like the counter of a
-// fixed window of the stored key. A caller's key can look the same, so the value must be a count too.
+// fixed window of the stored key. A caller's key can look the same, so check that the value is a count.
 func WindowLabel(redisKey, prefix, stored string) (label string, ok bool) {
 	label, ok = strings.CutPrefix(redisKey, prefix+stored+":")
 	return label, ok && windowLabel().MatchString(label)

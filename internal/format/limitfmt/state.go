@@ -8,31 +8,32 @@ import (
 	"time"
 )
 
-// The scripts of redisstore write the values that this file reads, and take each one apart in a comment.
+// The scripts of redisstore write the values that this file reads, and describe each one in a comment.
 
-// MaxState is more than the length of any state.
+// MaxState is an upper bound on the length of a state.
 const MaxState = 256
 
-// earliestTime tells times from counts in untagged states. In microseconds, it is in the year 1973.
+// earliestTime separates times from counts in untagged states. In microseconds, it is in the year 1973.
 const earliestTime = 1e14
 
 // A Bucket is the state of a token bucket.
 type Bucket struct {
-	Full time.Time // The bucket will be full at this time.
+	Full time.Time // when the bucket will be full
 
-	// The limit under which tokens were last taken. An untagged state leaves it zero.
+	// The limit under which tokens were last taken. These fields are zero for an untagged state.
 	Per          time.Duration
 	Events, Size int64
 
-	perMicro, rest int64
+	perMicro int64 // units of debt per microsecond
+	rest     int64 // units of debt beyond Full
 }
 
 // A Counter is the state of a sliding counter, an anchored window, or a rule with fixed windows.
 type Counter struct {
 	Kind         CounterKind
-	Per          time.Duration // It is 0 for the kinds Untagged and Calendar.
-	Start        time.Time     // The window begins at this time, which lies ahead after a reservation.
-	Events, Last int64         // They are the events of that window and of the one before.
+	Per          time.Duration // length of a window; 0 for the kinds Untagged and Calendar
+	Start        time.Time     // start of the window; in the future after a reservation
+	Events, Last int64         // events in that window and in the previous one
 }
 
 // A CounterKind is the algorithm that the tag of a Counter names.
@@ -53,7 +54,7 @@ var (
 	logEntry     = lazyRegexp(`^\d{18,19}$`)
 )
 
-// ParseBucket reads the state of a token bucket. That of a rule must have lost its mark: see ParseRule.
+// ParseBucket reads the state of a token bucket. For the field of a rule, use ParseRule.
 func ParseBucket(value string) (Bucket, bool) {
 	m := bucketState().FindStringSubmatch(value)
 	if m == nil {
@@ -74,8 +75,8 @@ func (b Bucket) cost() float64 {
 	return math.Ceil(float64(b.Per.Microseconds()) / (float64(b.Events) / float64(b.perMicro)))
 }
 
-// At returns how many tokens a bucket that records its limit lacks at the time now, which after an
-// overdraft or a reservation are more than its size. It also returns when one token will be there.
+// At returns how many tokens the bucket lacks at the time now, and when the next token is available.
+// After an overdraft or a reservation, it can lack more than its size. The state must have a tag.
 func (b Bucket) At(now time.Time) (missing int64, next time.Time) {
 	cost, perMicro := b.cost(), float64(b.perMicro)
 	debt := max(float64(b.Full.UnixMicro()-now.UnixMicro())*perMicro+float64(b.rest), 0)
@@ -101,8 +102,8 @@ func ParseCounter(value string) (Counter, bool) {
 	return c, c.Per > 0
 }
 
-// ParseCount reads the counter of a fixed window that expires at the given time. An untagged bucket is
-// one number too, but a time before its expiry.
+// ParseCount reads the counter of a fixed window that expires at the given time. It rejects an untagged
+// bucket, which is also one number: a time before the key's expiry.
 func ParseCount(value string, expires time.Time) (int64, bool) {
 	n, err := strconv.ParseInt(value, 10, 64)
 	return n, err == nil && n >= 0 && (n < earliestTime || n > expires.UnixMicro())
@@ -122,7 +123,7 @@ func ParseLogEntry(member string, score float64) (time.Time, bool) {
 // A Rule is a field of a hash of rules that holds a state. Either Bucket or Counter is set.
 type Rule struct {
 	Name    string
-	Sibling bool // The field with the rule's own name belonged to another period or algorithm.
+	Sibling bool // whether the field is a sibling, because another period or algorithm had the rule's own field
 	Bucket  *Bucket
 	Counter *Counter
 }
@@ -133,12 +134,14 @@ func ParseRule(field, value string) (r Rule, ok bool) {
 	var suffix string
 	if state, isBucket := strings.CutPrefix(value, "b"); isBucket {
 		r.Bucket = new(Bucket)
-		if *r.Bucket, ok = ParseBucket(state); ok && r.Bucket.Per > 0 {
+		*r.Bucket, ok = ParseBucket(state)
+		if ok && r.Bucket.Per > 0 {
 			suffix = bucketDigit + periodTag(r.Bucket.Per)
 		}
 	} else {
 		r.Counter = new(Counter)
-		if *r.Counter, ok = ParseCounter(value); ok && r.Counter.Kind != Untagged {
+		*r.Counter, ok = ParseCounter(value)
+		if ok && r.Counter.Kind != Untagged {
 			suffix = strings.Fields(value)[3][len("00"):]
 		}
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // A stored state carries a tag of the limit under which it was counted, so that two limits on one key
-// never read each other's counts. A tag consists of digits, and stands where code that knows only
-// untagged states reads a number that makes next to no difference to it.
+// never read each other's counts. A tag consists of digits. Code from before tags were introduced
+// reads it as a number that hardly affects its result, so old and new releases can share a key.
 
 // The first digit of a tag names the algorithm.
 const (
@@ -41,7 +41,7 @@ func BucketTag(per time.Duration, events, burst int, perMicro int64) string {
 	return bucketDigit + strings.Join(fields, endOfField) + endOfField
 }
 
-// SlidingTag returns the tag of a sliding counter. That of a minute is 167: the digit 1, and the period
+// SlidingTag returns the tag of a sliding counter. For a minute it is 167: the digit 1, and the period
 // as 6 and 7 zeros.
 func SlidingTag(per time.Duration) string { return slidingDigit + periodTag(per) }
 
