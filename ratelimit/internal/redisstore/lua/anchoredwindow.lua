@@ -8,25 +8,26 @@
 -- ARGV[4]  n, or the change of a cost; absent if one event is to be counted
 -- ARGV[5]  "peek" to change nothing; for a change of a cost, the start of its window; or absent
 --
--- Returns the events in the window, how long it still lasts, and its start if n events were counted.
+-- Returns the events in the window, the time until it ends, and its start if n events were counted.
 
 --#include include/now.lua
 
 -- Conversions and closures cost Redis more here than commands do. So "+ 0" replaces tonumber, which parses
 -- twice, the start is kept as text, and the usual request defines no function.
-local ARGV = ARGV
+local ARGV = ARGV -- A local is faster than a global.
 local key, tag, length, n, mode = KEYS[1], ARGV[1], ARGV[3] + 0, (ARGV[4] or 1) + 0, ARGV[5]
-local STATE, MOST = '^(%d+) (%d+) 0 00(%d+)$', 2 ^ 53 - 1
+local STATE, MAX_COUNT = '^(%d+) (%d+) 0 00(%d+)$', 2 ^ 53 - 1
 
 local value = redis.pcall('GET', key)
 local began, used, owner = string.match(type(value) == 'string' and value or '', STATE)
-if owner ~= tag then
+if owner ~= tag then -- The key is new, or belongs to another limit.
 --#include include/locate.lua
   local refusal
   key, refusal = locate(function(from)
     if from ~= KEYS[1] then value = redis.pcall('GET', from) end
     began, used, owner = string.match(type(value) == 'string' and value or '', STATE)
-    return type(value) ~= 'string' and (value or 'nobody') or owner == tag and 'self' or 'other'
+    if type(value) ~= 'string' then return value or 'nobody' end
+    return owner == tag and 'self' or 'other'
   end)
   if not key then return refusal end
   if owner ~= tag then began, used = '0', 0 end
@@ -35,18 +36,18 @@ end
 local start = began + 0
 local left = start + length - now
 used = used + 0
-if used > MOST then used = MOST end
+if used > MAX_COUNT then used = MAX_COUNT end
 
 -- %d is much faster than %.0f, but may have only 32 bits.
 local form = used + n < 2 ^ 31 and used < 2 ^ 31 and '%s %d 0 00%s' or '%s %.0f 0 00%s'
 
-if mode and mode ~= 'peek' then
-  used = math.max(math.min(used + n, MOST), 0)
+if mode and mode ~= 'peek' then -- A correction, which applies only to the window of its events.
+  used = math.max(math.min(used + n, MAX_COUNT), 0)
   if left > 0 and start == mode + 0 then redis.call('SET', key, string.format(form, began, used, tag), 'KEEPTTL') end
   return {0, 0}
 end
 
--- A window whose events have all been refunded has not begun. One that lies ahead, because the clock
+-- A window whose events have all been refunded has not begun. A window in the future, because the clock
 -- was set back, keeps its events and begins now.
 if left <= 0 then used = 0 end
 local begins = used == 0 or left > length

@@ -1,4 +1,4 @@
--- exists.lua is EXISTS, which a limiter's Redis user may not run.
+-- exists.lua replaces EXISTS, which the ACL of a limiter does not allow.
 --
 -- KEYS[1]  the key
 --

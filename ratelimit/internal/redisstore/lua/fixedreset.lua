@@ -1,4 +1,4 @@
--- fixedreset.lua deletes the counter of a window. The marker stays, so that a repeated call still
+-- fixedreset.lua deletes the counter of a window. The marker stays, so that a retry still
 -- finds the reserved windows behind it.
 --
 -- KEYS[1]  the counter

@@ -12,6 +12,7 @@
 -- fixedcounter.go has these constants too, and explains why a busy counter lives longer.
 local SLACK, LATE_MARGIN, BUSY_EVENTS = 1000, 10000, 16
 
+-- See now.lua for why "+ 0" replaces tonumber.
 local n, ttl, mode, value = ARGV[1] + 0, ARGV[3], ARGV[4], redis.call('GET', KEYS[1])
 if not value then
   if mode == 'peek' then return 0 end

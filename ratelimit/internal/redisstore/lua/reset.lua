@@ -1,5 +1,5 @@
--- reset.lua deletes the keys that have the limiter's type. It leaves those of other algorithms, and
--- refuses those of other programs.
+-- reset.lua deletes the keys that have the limiter's type. It skips the keys of other algorithms, and
+-- returns an error for those of other programs.
 --
 -- KEYS[1]...  the main key and its siblings
 -- ARGV[1]     the type of the limiter's keys

@@ -1,4 +1,4 @@
--- slidingcounter.lua handles the requests to a sliding counter that counterfast.lua leaves.
+-- slidingcounter.lua handles the requests to a sliding counter that counterfast.lua does not.
 --
 -- ARGV[1]     the tag of the limit
 -- ARGV[2]     the limit

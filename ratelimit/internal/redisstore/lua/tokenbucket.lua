@@ -1,4 +1,4 @@
--- tokenbucket.lua handles the requests to a token bucket that bucketfast.lua leaves.
+-- tokenbucket.lua handles the requests to a token bucket that bucketfast.lua does not.
 --
 -- ARGV[1]     what the tokens cost, in units
 -- ARGV[4]     the tag of the limit
@@ -12,4 +12,4 @@
 --#include include/bucket.lua
 
 local limit = parseRate(ARGV[4])
-return applySingle({kind = bucket, limit = limit, mark = ''}, 6, tonumber(ARGV[1]) / limit.cost)
+return applySingle({kind = bucket, limit = limit, prefix = ''}, 6, tonumber(ARGV[1]) / limit.cost)

@@ -8,7 +8,7 @@
 -- Returns nothing.
 local function failed(reply) return type(reply) == 'table' and reply.err end
 
--- foreign returns an error reply if no limiter has written the key. Hashes pass unseen, because
+-- foreign returns an error reply if no limiter has written the key. Hashes are not checked, because
 -- listing their fields would need more permissions.
 local function foreign(key)
   local kind = redis.call('TYPE', key).ok

@@ -1,5 +1,8 @@
 -- now.lua begins every script that needs the time. All times in scripts are in microseconds.
 --
 -- Returns nothing.
+
+-- Scripts often convert a string with "+ 0" or other arithmetic, which parses it once, whereas tonumber parses
+-- it twice. "+ 0.0" makes a number a float on servers whose Lua has integers, where a product could overflow.
 local time = redis.call('TIME')
-local now = time[1] * 1e6 + time[2] -- Arithmetic parses a string once, where tonumber parses it twice.
+local now = time[1] * 1e6 + time[2]
