@@ -19,7 +19,7 @@ import (
 //	                  tag, so code that does not know this algorithm leaves it alone
 //	467               the tag: 4 for the algorithm, and the period as 6 and 7 zeros
 //
-// The start also names the window, so a correction never changes a later one.
+// The start also identifies the window, so a correction never changes a later one.
 type anchoredWindow struct {
 	*Store
 	last lastEncoding
@@ -49,14 +49,14 @@ func (a *anchoredWindow) Decide(ctx context.Context, req meter.Request) (meter.D
 	args := append(make([]any, 0, 5), e.args...)
 	if req.Purpose == meter.Peeking {
 		args, effect = append(args, req.N, "peek"), reads
-	} else if req.N != 1 {
+	} else if req.N != 1 { // The script assumes 1, because each argument costs Redis time.
 		args = append(args, req.N)
 	}
 	r, err := a.runLocated(ctx, anchoredWindowScript, effect, req.Key, e.sibling, args...)
-	if err == nil {
-		err = r.check(2)
-	}
 	if err != nil {
+		return meter.Decision{}, err
+	}
+	if err := r.check(2); err != nil {
 		return meter.Decision{}, err
 	}
 	window := meter.Anchored{Limit: e.limit.Events, Used: int(r.numbers[0]), Left: meter.Micros(r.numbers[1])}

@@ -4,7 +4,7 @@ import "github.com/redispatterns/redispatterns/ratelimit/internal/meter"
 
 // This file is the Go side of lua/include/apply.lua.
 
-// effectOf returns the effect of a script that has the given one when it counts.
+// effectOf returns the effect of a request. The argument counting is the script's effect when it counts events.
 func effectOf(req meter.Request, counting effect) effect {
 	switch {
 	case req.Purpose == meter.Peeking:
@@ -21,7 +21,7 @@ func appendRequest(args []any, req meter.Request) []any {
 	case meter.Allowing:
 		return append(args, req.N)
 	case meter.Peeking:
-		return append(args, req.N, -1, req.NotBefore)
+		return append(args, req.N, -1, req.NotBefore) // No wait is as short as -1, so nothing is counted.
 	}
 	return append(args, req.N, req.MaxWait.Microseconds(), req.NotBefore)
 }
@@ -43,7 +43,7 @@ const (
 	reportSize = 4
 )
 
-// decision reads a reply of apply.lua. Its reports describe the key at the time d.Record.At.
+// decision parses a reply of apply.lua. The reports describe each rule at the time d.Record.At.
 func (r reply) decision(rules int) (d meter.Decision, reports []int64, err error) {
 	if err := r.check(headerSize + rules*reportSize); err != nil {
 		return meter.Decision{}, nil, err

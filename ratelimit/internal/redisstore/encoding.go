@@ -13,17 +13,18 @@ func bucketTag(limit quota.Limit, r meter.Rate) string {
 	return limitfmt.BucketTag(limit.Per, limit.Events, limit.Burst, r.PerMicro)
 }
 
-// An encoding is a limit as a script takes it.
+// An encoding holds the script arguments for a limit.
 type encoding struct {
 	limit   quota.Limit
 	args    []any
-	sibling string     // The kind of the limit's sibling key.
-	rate    meter.Rate // Only a bucket has a rate.
+	sibling string     // kind of the limit's sibling key
+	rate    meter.Rate // refill rate; zero except for a token bucket
 }
 
-// A lastEncoding remembers one encoding, because most requests have the same limit.
+// A lastEncoding caches the latest encoding, because most requests have the same limit.
 type lastEncoding struct{ atomic.Pointer[encoding] }
 
+// of returns the encoding of a limit, and calls encode unless it is cached.
 func (l *lastEncoding) of(limit quota.Limit, encode func(quota.Limit) *encoding) *encoding {
 	e := l.Load()
 	if e == nil || e.limit != limit {

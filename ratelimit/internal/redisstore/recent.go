@@ -65,8 +65,8 @@ func (r *recent) remove(c fixedCounter) {
 	}
 }
 
-// floods detects full counters that are asked so often that GET should deny instead of the script.
-// Detection starts anew in each tick, so the script still restores a TTL and notices reservations.
+// floods detects full counters that deny so many requests that a plain GET should replace the script.
+// Detection starts over in each tick, so the script still restores a TTL and notices reservations.
 type floods struct {
 	seed  maphash.Seed
 	slots [256]atomic.Uint64 // a hash of a key and a tick, and its denials in the lowest byte
@@ -74,7 +74,7 @@ type floods struct {
 
 const (
 	floodTick    = 100 * time.Millisecond
-	floodDenials = 100 // in one tick
+	floodDenials = 100 // denials per tick that make a flood
 )
 
 func (f *floods) slot(key string) (slot *atomic.Uint64, hash uint64) {
