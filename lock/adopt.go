@@ -13,13 +13,12 @@ import (
 
 var errWrongToken = fmt.Errorf("%w: no holder has this token", ErrLost)
 
-// Release releases the mutex if the lease with the given token holds it, whichever process
-// has acquired it. That process loses the lease. Release returns ErrLost if the token does
-// not hold the mutex. After any other error it is safe to call Release again.
+// Release releases the mutex on behalf of the lease with the given token, which any process
+// may have acquired. That lease ends; see [Lease.Token]. If it was a term of [Locker.Lead],
+// Lead campaigns again. Like [Lease.Release], Release works even if ctx is done.
 //
-// Like Lease.Release, it also works if ctx is done. For a lease of the same Locker it is the
-// same as Lease.Release, so Options.Observe sees Released and not Lost. A term of Lead is
-// always lost, so that Lead campaigns again.
+// Release returns [ErrLost] if the token does not hold the mutex. After any other error it is
+// safe to call Release again.
 func (m *Mutex) Release(ctx context.Context, token string) error {
 	s, l := &m.spec, m.spec.locker
 	if err := s.ready(); err != nil {
@@ -80,12 +79,15 @@ func (s *lockSpec) releaseForeign(ctx context.Context, tokens []any) (bool, erro
 	return false, err
 }
 
-// Adopt takes over the lease with the given token, which another process has acquired.
-// That process loses it. Adopt returns ErrLost if the token does not hold the mutex. Adopt
-// never shortens the time that is left of the lock.
+// Adopt takes over the lease with the given token, which usually comes from another process,
+// and returns a new lease. The old lease ends. Adopt never shortens the lock's remaining time.
 //
-// After any other error, such as a timeout, the call can be repeated at once on the same
-// Locker. For other Lockers, the token is restored in the background.
+// Adopt replaces the token. The old one no longer releases the mutex, so release the
+// returned lease, or pass on its own [Lease.Token].
+//
+// Adopt returns [ErrLost] if the token does not hold the mutex. After any other error, such as
+// a timeout, the call can be retried at once on the same Locker. The old token is restored
+// in the background, and then works on other Lockers too.
 func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	s := &m.spec
 	err := s.ready()

@@ -5,12 +5,13 @@ import (
 	"fmt"
 )
 
-// All returns an AcquireFunc that acquires several mutexes, or none of them. It always
-// acquires them in the same order, so that two callers cannot deadlock. A mutex that is
-// given twice is acquired once, with the longer TTL. Each lock has its full TTL when the
-// call returns. The lease is lost if one of the locks is lost. MaxHold counts for each
-// lock from when it was acquired. If one is lost while All waits for another, All
-// begins again. The lease has no fencing token.
+// All returns an AcquireFunc that acquires all of the mutexes, or none. It always acquires
+// them in the same order, so that two callers cannot deadlock. If one lock is lost while it
+// waits for another, it starts over. Each lock has its full TTL when the call returns.
+//
+// The lease is lost as soon as one of its locks is, and has no fencing token.
+// [Options.MaxHold] counts for each lock from its own acquisition. A mutex that is given
+// twice is acquired once, with the longer TTL.
 func All(mutexes ...*Mutex) AcquireFunc {
 	return func(ctx context.Context) (*Lease, error) {
 		mutexes, err := distinct(mutexes)

@@ -10,10 +10,11 @@ import (
 // Do acquires a lock, calls fn and releases the lock, even if fn panics. The context
 // passed to fn is canceled if the lock is lost.
 //
-// If the lock cannot be acquired, fn is not called and Do returns the error of acquire.
-// Otherwise it returns the error of fn. A failed release is not an error: the lock
-// expires. If the lock was lost, an error of fn also matches ErrLost. If fn returns nil
-// all the same, the loss is logged.
+// Do returns the error of fn. If the lock cannot be acquired, Do returns the error of
+// acquire without calling fn. A failed release is not an error, because the lock expires.
+//
+// If the lock was lost and fn returns an error, that error also matches [ErrLost], and names
+// the lock and the cause. If fn returns nil, the loss is only logged.
 func Do(ctx context.Context, acquire AcquireFunc, fn func(context.Context, *Lease) error) error {
 	if acquire == nil || fn == nil {
 		return errNil
@@ -54,12 +55,13 @@ func (l *Lease) withLoss(workErr, lossErr error) error {
 	return fmt.Errorf("%[2]w: %[1]w", workErr, lossErr)
 }
 
-// An AcquireFunc acquires a lock. Examples are the methods Mutex.Lock, Mutex.TryLock,
-// RWMutex.RLock and Semaphore.Acquire.
+// An AcquireFunc acquires a lock. Examples are the methods [Mutex.Lock], [Mutex.TryLock],
+// [RWMutex.RLock] and [Semaphore.Acquire].
 type AcquireFunc func(context.Context) (*Lease, error)
 
 // Within returns an AcquireFunc that waits for at most the given time. Use it in HTTP
-// handlers, where ctx usually has no deadline.
+// handlers, where ctx usually has no deadline. If wait is zero or negative, it makes one
+// attempt.
 func Within(wait time.Duration, acquire AcquireFunc) AcquireFunc {
 	return func(ctx context.Context) (*Lease, error) {
 		if acquire == nil {
@@ -74,5 +76,5 @@ func Within(wait time.Duration, acquire AcquireFunc) AcquireFunc {
 	}
 }
 
-// oneAttempt is the key of a context under which calls do not wait.
+// oneAttempt is the context key that tells an AcquireFunc not to wait.
 type oneAttempt struct{}

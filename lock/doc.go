@@ -16,12 +16,12 @@
 // requests with an idempotency key. [All] acquires several mutexes without deadlock, and
 // [Majority] implements Redlock.
 //
-// # Two holders at a time
+// # When mutual exclusion can fail
 //
-// This can happen if a process is paused for longer than the TTL, or if Redis fails
-// over. The context of the first holder is canceled, but a write may already be under
-// way. If that would do harm, send a fencing token ([Lease.Fence]) with each write and
-// have the database reject lower numbers.
+// Two processes can hold a lock at once if one is paused for longer than the TTL, or if
+// Redis fails over. The context of the first holder is canceled, but a write may already
+// be in flight. If that would do harm, send a fencing token ([Lease.Fence]) with each
+// write and have the database reject lower numbers.
 //
 // The guide shows a program for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/locks.md

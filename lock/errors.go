@@ -14,11 +14,11 @@ var (
 	ErrNotAcquired = errors.New("lock: not acquired")
 
 	// ErrLost is returned if a lease has expired, or if ForceUnlock, Adopt or
-	// Mutex.Release took the lock away. The last two also return it for a wrong token.
+	// Mutex.Release has ended it. Adopt and Mutex.Release also return it for a wrong token.
 	ErrLost = errors.New("lock: lost")
 
-	// ErrDeadlock is returned by Lock if ctx comes from a lease of the same lock and the
-	// same Locker.
+	// ErrDeadlock is returned by a call that would wait for its own caller: its ctx
+	// derives from a lease of the same lock and the same Locker.
 	ErrDeadlock = errors.New("lock: deadlock")
 
 	// ErrClosed is returned after Locker.Close.

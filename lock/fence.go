@@ -12,8 +12,9 @@ var errNoFence = errors.New("lock: only the lease of a mutex has a fence")
 // Send it with each write, and let the database reject numbers lower than the highest
 // it has seen.
 //
-// The first call contacts Redis. It returns ErrLost if the lease was lost. Leases of
-// readers, semaphores, All and Majority have no fence: for them it returns an error.
+// The first call contacts Redis, and returns [ErrLost] if the lease was lost. Later calls
+// return the same number. Fence returns an error for the leases of readers, semaphores,
+// [All] and [Majority], which have no fencing token.
 func (l *Lease) Fence(ctx context.Context) (int64, error) {
 	if l.isZero() {
 		return 0, ErrLost

@@ -42,7 +42,7 @@ func (l *Lease) Context(parent context.Context) context.Context {
 	return l.impl.newContext(parent, l.impl)
 }
 
-// Release releases the lock. It also works if ctx is done. It returns ErrLost if the
+// Release releases the lock, even if ctx is done. It returns ErrLost if the
 // lease was lost. After any other error the release is retried in the background until
 // the lock expires, so most callers can ignore the error.
 func (l *Lease) Release(ctx context.Context) error {
@@ -105,7 +105,7 @@ func (l *Lease) Token() string {
 	return l.impl.shareToken()
 }
 
-// LogValue makes package slog log the name and the ID.
+// LogValue implements [slog.LogValuer]. It returns the name and the ID, but not the token.
 func (l *Lease) LogValue() slog.Value {
 	return slog.GroupValue(slog.String("name", l.Name()), slog.String("id", l.ID()))
 }

@@ -13,15 +13,18 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// Majority returns an AcquireFunc that acquires more than half of the given mutexes. The
-// lease is lost if no more than half of them are held. Pass mutexes of the same name on
-// independent Redis servers, and the lock stays available while most of them do. This is
-// the Redlock algorithm. The lease has no fencing token.
+// Majority returns an AcquireFunc that acquires more than half of the given mutexes, as in
+// the Redlock algorithm. Pass mutexes of the same name on independent Redis servers. The
+// lock then works as long as most of the servers do. The lease is lost when it no longer
+// has a majority, and has no fencing token.
 //
-// Callers do not queue: they try again every 50 to 150 ms. A server that begins to hang can
-// delay them once, by a second. A server 150 ms away still votes, but slows a contended
-// lock about tenfold. One beyond 280 ms can miss its first votes, because a vote must end
-// within a second, including the handshake of a new connection.
+// Callers do not queue: they retry every 50 to 150 ms. Each server must answer within a
+// second, including the handshake of a new connection, so one that is more than 280 ms away
+// can miss its first votes. A server 150 ms away slows a contended lock about tenfold. A
+// server that begins to hang can delay callers once, by a second.
+//
+// Errors name a failed server by its position among the arguments, starting at 1, and by its
+// address if the client reveals it.
 func Majority(mutexes ...*Mutex) AcquireFunc {
 	given := mutexes
 	return func(ctx context.Context) (*Lease, error) {

@@ -14,13 +14,13 @@ type Mutex struct{ spec lockSpec }
 // longer than 64 KiB, its methods return an error.
 func (l *Locker) Mutex(name string) *Mutex { return &Mutex{l.newSpec(name, mutex, 1)} }
 
-// WithTTL returns a copy of m whose leases have the given TTL instead of Options.TTL. Both
-// are the same lock. If ttl is below a millisecond or above 100 years, the methods of
-// the copy return an error.
+// WithTTL returns a copy of m whose leases have the given TTL instead of [Options.TTL]. The
+// copy refers to the same lock. If ttl is below a millisecond or above 100 years, the
+// methods of the copy return an error.
 func (m *Mutex) WithTTL(ttl time.Duration) *Mutex { return &Mutex{m.spec.withTTL(ttl)} }
 
-// Lock acquires the lock. If it is held, Lock waits until it is free or ctx is done. In
-// the second case it returns an error that matches ErrNotAcquired.
+// Lock acquires the lock, waiting until it is free. If ctx is done while another holder has
+// the lock, Lock returns an error that matches [ErrNotAcquired].
 //
 // ctx limits only the wait. The lease lasts until it is released.
 func (m *Mutex) Lock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, true) }
@@ -39,6 +39,9 @@ func (m *Mutex) Status(ctx context.Context) (Status, error) {
 // ForceUnlock takes the lock away from its holder, and cancels the holder's context at once.
 // It is meant for operators. If the key is deleted in another way, a holder that can reach
 // Redis notices within one TTL.
+//
+// After an error, check [Mutex.Status] before calling ForceUnlock again. The first call may
+// have succeeded, and a second one would evict the next holder.
 func (m *Mutex) ForceUnlock(ctx context.Context) error {
 	err := m.spec.ready()
 	if err == nil {
@@ -57,11 +60,11 @@ func (m *Mutex) ForceUnlock(ctx context.Context) error {
 type Status struct {
 	Holders int           // 0 if the lock is free; more than 1 for readers and semaphores
 	Holder  string        // Lease.ID of the holder; empty for readers and semaphores
-	TTL     time.Duration // until the lock expires if it is not renewed
-	Waiters int           // calls that wait for the lock, at most 100 of each process
+	TTL     time.Duration // time until the lock expires if it is not renewed
+	Waiters int           // calls that wait for the lock, counting at most 100 per process
 
-	// Label is the holder's Options.Label. It is best effort: it is stored in the background,
-	// and can be empty in the first 200 ms of a lease. It is empty for readers and semaphores.
+	// Label is the holder's Options.Label. It is stored in the background, so it can be
+	// empty in the first 200 ms of a lease. It is empty for readers and semaphores.
 	Label string `json:",omitempty"`
 
 	// Held reports whether the lock has a holder. Only Mutex.Status sets it.

@@ -12,8 +12,8 @@ import (
 	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 )
 
-// A Once keeps several processes from doing the same work. It is safe for concurrent
-// use.
+// A Once deduplicates work across processes, such as cron jobs and webhooks. It is safe for
+// concurrent use.
 type Once struct {
 	locker *Locker
 	name   string
@@ -21,7 +21,7 @@ type Once struct {
 }
 
 // Once returns the Once with the given name, such as "report" or "webhook". It
-// remembers for the duration keep what has been done. If the name is empty or contains a
+// remembers finished work for the duration keep. If the name is empty or contains a
 // colon, its methods return an error.
 func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, name, keep} }
 
@@ -36,10 +36,10 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 // another process may take over. An error of fn then also matches ErrLost.
 // Options.NoRenew and MaxHold apply to the work as they do to any lease.
 //
-// If Redis is unavailable when fn has succeeded, Do keeps trying to record that until a
-// second before the lease ends, and at least for 5 seconds. A done ctx ends this after
-// those 5 seconds, and a permanent refusal such as NOPERM at once. Do then logs the
-// failure and returns nil, and a later call does the work again.
+// If fn succeeds while Redis is unavailable or refuses writes, Do keeps trying to record
+// the success: for at least 5 seconds, and then until ctx is done or the lease has one
+// second left. A permanent refusal such as NOPERM ends the attempts at once. If they fail,
+// Do logs that and returns nil, and a later call does the work again.
 func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
 	return o.do(ctx, id, true, fn)
 }
@@ -95,8 +95,8 @@ func (o *Once) Forget(ctx context.Context, id string) error {
 // A OnceStatus describes one piece of work at one moment. If it is neither running nor
 // done, it has not begun, has failed, or has been forgotten.
 type OnceStatus struct {
-	Running bool // A process is doing the work, or has crashed less than a TTL ago.
-	Done    bool // The work has succeeded, and Redis still remembers that.
+	Running bool // whether a process is doing the work, or crashed less than a TTL ago
+	Done    bool // whether the work has succeeded, as far as Redis remembers
 
 	// Label is the Options.Label of the process that is doing the work. Like Status.Label,
 	// it can be empty in the first 200 ms. It is empty unless Running is set.

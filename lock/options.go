@@ -12,14 +12,15 @@ import (
 
 // Options configure a Locker. The zero value of each field selects its default.
 type Options struct {
-	// Prefix precedes every Redis key. The default is "lock:".
+	// Prefix is prepended to every Redis key. The default is "lock:".
 	Prefix string
 
 	// NoPrefix makes the key of a lock exactly its name, so that a Mutex excludes programs
 	// that lock the same key with redsync or redislock. Prefix must be empty.
 	//
-	// Those programs announce no release, so a waiter behind one polls every 100 ms. They do
-	// not join the queue either: while a lock always has waiters here, they never get it.
+	// Those programs do not announce a release, so a waiter behind one polls every 100 ms.
+	// They do not join the queue either, so they starve while a lock always has waiters from
+	// this package.
 	NoPrefix bool
 
 	// TTL is how long a lock stays held after its holder has crashed. The default is 10
@@ -34,12 +35,12 @@ type Options struct {
 	// work of a Once and the terms of Lead.
 	NoRenew bool
 
-	// MaxHold is how long a lease is renewed at most, so that a stuck holder does not
+	// MaxHold is the maximum time for which a lease is renewed, so that a stuck holder does not
 	// keep the lock forever. The default is no limit.
 	MaxHold time.Duration
 
-	// Replicas is how many replicas must confirm an acquisition. With it, a failover is
-	// less likely to lose the lock, but still can. The default is 0.
+	// Replicas is how many replicas must confirm an acquisition. This makes it less
+	// likely, but not impossible, that a failover loses the lock. The default is 0.
 	Replicas int
 
 	// Label tells operators who holds a mutex or does the work of a Once: see Status.Label.
@@ -47,9 +48,9 @@ type Options struct {
 	// "web-3:4711".
 	Label string
 
-	// Observe, if not nil, is called for every event. It must not block. With or without it,
-	// failures that no caller sees, such as that of a renewal, go to slog's default logger:
-	// each kind at most once in 10 seconds.
+	// Observe, if not nil, is called for every event. It must not block. Background
+	// failures, such as a failed renewal, are also logged to slog's default logger, with or
+	// without an observer. Each kind is logged at most once every 10 seconds.
 	Observe func(ctx context.Context, e Event)
 
 	// PollInterval is the longest pause between two polls of a waiter.

@@ -12,9 +12,11 @@ import (
 // fn returned. They are stored atomically with the record that the work is done. If Do
 // did the work, or Redis has evicted the result, the result is empty.
 //
-// A result above 1 MiB is not stored. The work counts as done, and every caller gets an
-// error. Result also returns an error, with called set, if fn succeeded but other callers
-// may get another result: Redis failed, or another process has taken over (ErrLost).
+// Result can replay the response to an idempotency key, or prevent a cache stampede.
+//
+// A result above 1 MiB is not stored: the work counts as done, and every caller gets an
+// error. If fn succeeds but Redis fails or another process has taken over ([ErrLost]), other
+// callers may get a different result. Result then returns an error, and called is true.
 func (o *Once) Result(
 	ctx context.Context, id string, fn func(context.Context) ([]byte, error),
 ) (result []byte, called bool, err error) {

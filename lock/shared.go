@@ -10,8 +10,8 @@ import (
 // concurrent use.
 type RWMutex struct{ read, write lockSpec }
 
-// RWMutex returns the read-write mutex with the given name. Its write lock is the Mutex
-// of this name.
+// RWMutex returns the read-write mutex with the given name. Its write lock is the same
+// lock as the Mutex with that name.
 func (l *Locker) RWMutex(name string) *RWMutex {
 	return &RWMutex{read: l.newSpec(name, reader, 1), write: l.newSpec(name, mutex, 1)}
 }
@@ -44,8 +44,8 @@ type Semaphore struct{ spec lockSpec }
 // callers hold it at a time.
 //
 // If processes pass different numbers, as during a deployment, a caller enters only while
-// there are fewer holders than its own number. All share one queue, so a waiter with a
-// small number holds up those behind it. Passing it would starve it.
+// there are fewer holders than its own number. All callers share one queue, so a waiter
+// with a small number delays those behind it. Letting them overtake it would starve it.
 func (l *Locker) Semaphore(name string, permits int) *Semaphore {
 	spec := l.newSpec(name, permit, permits)
 	if permits < 1 && spec.err == nil {
