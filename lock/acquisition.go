@@ -41,7 +41,7 @@ func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 //	any live phase     → lost        lose
 //	any live phase     → closed      Locker.Close
 //	releasing, closed  → released    release or complete, when Redis confirms
-//	releasing, closed  → lost        wasLost, when Redis does not have the token
+//	releasing, closed  → lost        lostAtRelease, when Redis does not have the token
 //	releasing, closed  → abandoned   complete, after an outage
 //
 // The live phases are acquiring, leased and completing. Only end leaves them, and none is entered again.
@@ -50,45 +50,45 @@ func (p phase) isLive() bool   { return p == phaseAcquiring || p.isLeased() }
 // The other two are never held while calling Options.Observe or asking a caller's context, which may
 // be that of a lease and then takes them itself.
 type acquisition struct {
-	lease      Lease // The caller gets a pointer to it, and it refers back to the acquisition.
+	lease      Lease // the caller's handle, which refers back to the acquisition
 	spec       *lockSpec
-	ctx        context.Context  // It is the context of the call, and limits only the wait.
-	secret     rediscall.Secret // Commands get a pointer to this token, which needs no allocation.
-	called     time.Time
-	waited     bool // The call has joined the queue. Only its goroutine writes this.
-	everWaited bool // The call has waited, with this acquisition or an earlier one that missed its turn.
+	ctx        context.Context  // the call's context, which limits only the wait
+	secret     rediscall.Secret // the token; commands take a pointer to it, which saves an allocation
+	called     time.Time        // when the call began
+	waited     bool             // whether this acquisition joined the queue; written only by the call's goroutine
+	everWaited bool             // like waited, but also for an earlier acquisition of the call that missed its turn
 
-	releasing turn // It serializes release and complete.
-	unsure    bool // A release may have been executed. This is guarded by releasing.
+	releasing        chanMutex // serializes release and complete
+	releaseMaybeSent bool      // whether Redis may have executed a release; guarded by releasing
 
-	ending   // Its mutex guards the following fields.
-	phase    phase
-	since    time.Time   // MaxHold counts from this time.
-	began    time.Time   // Event.Held counts from this time.
-	expires  time.Time   // The lock expires in Redis no earlier than this.
-	validTo  time.Time   // The holder must stop at this time, shortly before expires.
-	timer    *time.Timer // It is nil until Locker.tick starts it, because most leases end sooner.
-	failure  error       // It says why the latest renewal or Extend failed.
-	fenceNow int64       // It is 0 until Fence has been called.
+	ending     // ending.mu guards the following fields
+	phase      phase
+	heldSince  time.Time   // start of the time that MaxHold limits
+	leaseBegan time.Time   // start of Event.Held
+	expires    time.Time   // earliest time at which the lock expires in Redis
+	validUntil time.Time   // when the holder must stop, shortly before expires
+	timer      *time.Timer // renews or ends the lease; nil until Locker.tick, because most leases end sooner
+	renewalErr error       // error of the latest renewal or Extend
+	fenceToken int64       // 0 until Fence has been called
 
-	tokenShared      bool // the application has called Lease.Token
-	mayMissTransfer  bool // the token was shared while no message could arrive
-	expiredUnwatched bool // the expiry was reported as Released; see reportLateRelease
+	tokenShared      bool // whether the application has called Lease.Token
+	mayMissTransfer  bool // whether the token was shared while no message could arrive
+	expiredUnwatched bool // whether the expiry was reported as Released; see reportLateRelease
 }
 
-// A turn is a mutex for a whole round trip. Unlike with a sync.Mutex, the time in a bubble of package
-// synctest continues while a goroutine waits for it.
-type turn chan struct{}
+// A chanMutex is a mutex that may be held during a round trip. Unlike a sync.Mutex, it lets the virtual
+// time of package synctest advance while a goroutine waits for it.
+type chanMutex chan struct{}
 
-func (t turn) Lock()   { t <- struct{}{} }
-func (t turn) Unlock() { <-t }
+func (m chanMutex) Lock()   { m <- struct{}{} }
+func (m chanMutex) Unlock() { <-m }
 
-// newAcquisition returns an acquisition for a call that wants the lock. The Locker knows its token from before the
-// first request, so that it can release a lock that no caller got. It reports whether others of this
-// process wait, or did a moment ago.
+// newAcquisition returns an acquisition for a call that wants the lock. The Locker tracks its token
+// from before the first request, so that it can recognize and release a lock that no caller wants. The
+// result contended reports whether other calls of this process are waiting, or were a moment ago.
 func (l *Locker) newAcquisition(ctx context.Context, s *lockSpec) (a *acquisition, contended bool) {
 	token := rediscall.Secret(l.newToken())
-	a = &acquisition{spec: s, ctx: ctx, secret: token, called: time.Now(), releasing: make(turn, 1)}
+	a = &acquisition{spec: s, ctx: ctx, secret: token, called: time.Now(), releasing: make(chanMutex, 1)}
 	a.lease.impl = a
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,7 +100,7 @@ func (l *Locker) newAcquisition(ctx context.Context, s *lockSpec) (a *acquisitio
 	l.listen()
 	if !l.ticking {
 		l.ticking = true
-		time.AfterFunc(l.tickTime, l.tick)
+		time.AfterFunc(l.tickInterval, l.tick)
 	}
 	return a, l.queues[s.key()] != nil
 }
@@ -158,9 +158,9 @@ func (a *acquisition) held() bool { return a.heldAt(time.Now()) }
 
 func (a *acquisition) heldAt(now time.Time) bool {
 	a.mu.Lock()
-	over, expired := !a.phase.isLive(), hasPassed(a.validTo, now)
+	over, expired := !a.phase.isLive(), hasPassed(a.validUntil, now)
 	a.mu.Unlock()
-	if !over && expired { // and the timer is late
+	if !over && expired { // the timer is late
 		a.lose(lossExpired)
 	}
 	return !over && !expired
@@ -172,8 +172,8 @@ func hasPassed(t, now time.Time) bool {
 	return !now.Before(t) || now.UnixNano() >= t.UnixNano()
 }
 
-// whyEnded returns the error for a call that needs the lease.
-func (a *acquisition) whyEnded() error {
+// notHeldError returns the error for a call that needs the lease after it has ended.
+func (a *acquisition) notHeldError() error {
 	switch a.currentPhase() {
 	case phaseReleasing, phaseReleased:
 		if !errors.Is(a.ended(), ErrClosed) {
@@ -186,7 +186,7 @@ func (a *acquisition) whyEnded() error {
 func (a *acquisition) deadline() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.validTo
+	return a.validUntil
 }
 
 func (a *acquisition) locker() *Locker { return a.spec.locker }
@@ -194,9 +194,9 @@ func (a *acquisition) name() string    { return a.spec.name }
 func (a *acquisition) id() string      { return lockfmt.LeaseID(a.token()) }
 func (a *acquisition) token() string   { return string(a.secret) }
 
-// blocks reports whether a caller that asks for s may have to wait for this acquisition. A reader does
-// if a writer waits between them. One that wants another permit of a semaphore may get that of
-// another holder.
+// blocks reports whether a caller that asks for s may have to wait for this acquisition. A second
+// reader may, if a writer is waiting between them. A caller that wants a second permit of a semaphore
+// does not, because another holder may release one.
 func (a *acquisition) blocks(s *lockSpec) bool {
 	return s.locker == a.spec.locker && s.key() == a.spec.key() && a.held() &&
 		!(s.kind == permit && a.spec.kind == permit && s.permits > 1)

@@ -36,7 +36,7 @@ func (m *Mutex) Release(ctx context.Context, token string) error {
 	if isOwn && !maybeAdopted && a.isTransferable() && a.held() {
 		return a.release(ctx)
 	}
-	held, err := s.releaseForeign(ctx, tokens)
+	held, err := s.releaseTokens(ctx, tokens)
 	switch {
 	case err != nil:
 		err = s.failed("release", err)
@@ -44,21 +44,21 @@ func (m *Mutex) Release(ctx context.Context, token string) error {
 		return err
 	case !held:
 		return s.failed("release", errWrongToken)
-	case isOwn: // it need not wait for the message
+	case isOwn: // no need to wait for the message
 		a.lose(lossByToken)
 	}
 	return nil
 }
 
-// releaseForeign releases a mutex of which the caller has only tokens, and reports whether one of them
-// held it. If ctx ends during the request, the release continues in the background.
-func (s *lockSpec) releaseForeign(ctx context.Context, tokens []any) (bool, error) {
+// releaseTokens releases a mutex without a local lease, and reports whether one of the tokens held
+// it. If ctx ends during the request, the release continues in the background.
+func (s *lockSpec) releaseTokens(ctx context.Context, tokens []any) (bool, error) {
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
 	}
 	began := time.Now()
 	held, err := s.releaseByToken(ctx, releaseByTokenNoRetry, tokens)
-	if rediscall.MayHaveExecuted(err) && time.Since(began) < s.locker.callTime/2 {
+	if rediscall.MayHaveExecuted(err) && time.Since(began) < s.locker.callTimeout/2 {
 		// If the second attempt finds nothing, either the first one worked or the token is wrong.
 		// Then the outcome remains unknown.
 		held, _ = s.releaseByToken(ctx, releaseByTokenScript, tokens)
@@ -68,7 +68,7 @@ func (s *lockSpec) releaseForeign(ctx context.Context, tokens []any) (bool, erro
 		return held, nil
 	case ctx.Err() == nil:
 		s.locker.warn(ctx, releaseFailed, s.failed("release", err))
-	default:
+	default: // the caller has hung up
 		s.locker.runEvenIfClosed(func() {
 			s.tryCleanup(ctx, "release", func(ctx context.Context) error {
 				_, err := s.releaseByToken(ctx, releaseByTokenScript, tokens)
@@ -90,16 +90,14 @@ func (s *lockSpec) releaseForeign(ctx context.Context, tokens []any) (bool, erro
 // in the background, and then works on other Lockers too.
 func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	s := &m.spec
-	err := s.ready()
-	switch {
-	case err != nil:
-	case token == "":
-		err = errors.New("the token is empty")
-	case ctx.Err() != nil:
-		err = contextError(ctx)
-	}
-	if err != nil {
+	if err := s.ready(); err != nil {
 		return nil, s.failed("adopt", err)
+	}
+	if token == "" {
+		return nil, s.failed("adopt", errors.New("the token is empty"))
+	}
+	if ctx.Err() != nil {
+		return nil, s.failed("adopt", contextError(ctx))
 	}
 	l, key := s.locker, adoption{s.key(), rediscall.Secret(token)}
 	a, _ := l.newAcquisition(ctx, s)
@@ -117,8 +115,8 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	}
 	a.end(phaseAbandoned, err)
 	if mayHold {
-		l.noteFailed(key, a)
-		a.giveBack(key.token)
+		l.rememberFailedAdoption(key, a)
+		a.undoAdoption(key.token)
 	} else {
 		l.untrack(a)
 	}
@@ -136,12 +134,12 @@ type adoption struct {
 }
 
 const (
-	maxFailedAdoptions = 1000 // that are remembered for one lease
-	minAdoptionMemory  = time.Minute
+	maxFailedAdoptions   = 1000 // failed calls that are remembered for one lease
+	minAdoptionRetention = time.Minute
 )
 
 // tokensOf returns the tokens under which Redis may know the lease: its own, and those of calls that
-// failed but may have been executed. A retry cannot reuse such a token, because a late giveBack would
+// failed but may have been executed. A retry cannot reuse such a token, because a late undoAdoption would
 // take the lock from it.
 func (l *Locker) tokensOf(key adoption) []any {
 	l.mu.Lock()
@@ -149,8 +147,8 @@ func (l *Locker) tokensOf(key adoption) []any {
 	return append([]any{key.token}, l.adoptions[key]...)
 }
 
-// noteFailed remembers the token of a failed adoption for at least a TTL.
-func (l *Locker) noteFailed(key adoption, a *acquisition) {
+// rememberFailedAdoption remembers the token of a failed adoption for at least a TTL.
+func (l *Locker) rememberFailedAdoption(key adoption, a *acquisition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.adoptions[key]) >= maxFailedAdoptions {
@@ -158,7 +156,7 @@ func (l *Locker) noteFailed(key adoption, a *acquisition) {
 	}
 	var token any = a.secret
 	l.adoptions[key] = append(l.adoptions[key], token)
-	time.AfterFunc(max(a.spec.ttl, minAdoptionMemory), func() {
+	time.AfterFunc(max(a.spec.ttl, minAdoptionRetention), func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.adoptions[key] = slices.DeleteFunc(l.adoptions[key], func(other any) bool { return other == token })
@@ -168,19 +166,19 @@ func (l *Locker) noteFailed(key adoption, a *acquisition) {
 	})
 }
 
-// giveBack undoes an adoption in the background. It repeats this after a second, in case the adoption
-// arrives late. Until then the Locker knows the acquisition, so that no message releases the lock.
-func (a *acquisition) giveBack(token rediscall.Secret) {
+// undoAdoption restores the old token in the background, and again after a second in case the adoption
+// arrives late. Until then the Locker tracks the acquisition, so that no message releases the lock.
+func (a *acquisition) undoAdoption(token rediscall.Secret) {
 	l := a.spec.locker
-	back := func(ctx context.Context) error {
+	restore := func(ctx context.Context) error {
 		_, err := a.spec.adopt(ctx, token, &a.secret)
 		return err
 	}
 	l.runEvenIfClosed(func() {
 		defer l.untrack(a)
-		a.spec.tryCleanup(a.ctx, "give back", back)
-		if rediscall.Sleep(l.closing, lateness) {
-			a.spec.tryCleanup(a.ctx, "give back", back)
+		a.spec.tryCleanup(a.ctx, "give back", restore)
+		if rediscall.Sleep(l.closing, maxRequestDelay) {
+			a.spec.tryCleanup(a.ctx, "give back", restore)
 		}
 	})
 }

@@ -25,7 +25,7 @@ func All(mutexes ...*Mutex) AcquireFunc {
 			}
 		}
 		g, waited := newGroup(ctx, mutexes, len(mutexes)), false
-		aged := 0 // how many of the locks were held during a wait
+		heldDuringWait := 0 // number of locks that lost part of their TTL during a later wait
 		for i, m := range mutexes {
 			lease, err := m.Lock(ctx)
 			if err != nil {
@@ -33,11 +33,12 @@ func All(mutexes ...*Mutex) AcquireFunc {
 				return nil, err
 			}
 			if lease.impl.(*acquisition).everWaited {
-				waited, aged = true, i
+				waited, heldDuringWait = true, i
 			}
 			g.add(i, lease)
 		}
-		if err := g.restoreTTLs(ctx, aged); err != nil && g.held() {
+		err = g.restoreTTLs(ctx, heldDuringWait)
+		if err != nil && g.held() {
 			g.abandon(ctx)
 			return nil, err
 		}

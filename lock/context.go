@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// An ending is why a lease has ended, and the contexts that end with it.
+// An ending records why a lease has ended, and cancels its contexts.
 type ending struct {
 	mu       sync.Mutex
 	reason   error // the cause of the contexts; nil while the lease lasts
@@ -48,7 +48,7 @@ func (e *ending) newContext(parent context.Context, lease leaseImpl) context.Con
 	c := &leaseContext{ctx, lease, cancel}
 	e.mu.Lock()
 	if reason := e.reason; reason != nil {
-		e.mu.Unlock() // because cancel asks parent, which may belong to the same lease
+		e.mu.Unlock() // cancel calls methods of parent, which may belong to the same lease
 		cancel(reason)
 		return c
 	}
@@ -60,8 +60,8 @@ func (e *ending) newContext(parent context.Context, lease leaseImpl) context.Con
 	return c
 }
 
-// A leaseContext also checks the clock when it is asked, because timers are late after the process
-// was paused.
+// A leaseContext is a context that ends with a lease. Done and Err also check the clock, because timers
+// fire late after the process was paused.
 type leaseContext struct {
 	context.Context
 	lease  leaseImpl
@@ -84,7 +84,7 @@ func (c *leaseContext) check() {
 	}
 }
 
-// leaseKey is the key under which a leaseContext has itself as a value.
+// leaseKey is the context key for which a leaseContext returns itself.
 type leaseKey struct{}
 
 func (c *leaseContext) Value(key any) any {
@@ -94,7 +94,7 @@ func (c *leaseContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// isHeldBy reports whether ctx comes from a lease for whose release the caller would wait.
+// isHeldBy reports whether ctx derives from a lease that would block a call for s.
 func (s *lockSpec) isHeldBy(ctx context.Context) bool {
 	for {
 		outer, ok := ctx.Value(leaseKey{}).(*leaseContext)

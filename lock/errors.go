@@ -42,7 +42,7 @@ func (e *opError) Unwrap() error { return e.err }
 func contextError(ctx context.Context) error {
 	switch cause := context.Cause(ctx).(type) {
 	case waitedError:
-		return cause // ctx is not the caller's own
+		return cause // Within made ctx, so the error must not match DeadlineExceeded
 	default:
 		if err := ctx.Err(); cause != err {
 			return fmt.Errorf("%w: %w", err, cause)
@@ -56,12 +56,12 @@ func gaveUp(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", ErrNotAcquired, contextError(ctx))
 }
 
-// A waitedError says that the time which was given to Within has passed.
+// A waitedError says that the wait allowed by Within is over.
 type waitedError time.Duration
 
 func (e waitedError) Error() string { return fmt.Sprintf("waited for %v", time.Duration(e)) }
 
-// How many bytes an error shows.
+// Limits on the bytes that an error quotes.
 const (
 	maxQuotedName  = 128
 	maxQuotedCause = 2048 // an error of Redis can contain the key
@@ -75,7 +75,7 @@ func truncate(text string, limit int) string {
 	return strings.ToValidUTF8(text[:limit], "?") + "..."
 }
 
-// These errors stand last, and not in deprecated.go, because go doc lists variables by file.
+// These errors are declared here, and not in deprecated.go, because go doc lists variables by file.
 
 var (
 	// ErrInvalidName matches the error for a name that no lock can have.

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// errNoFence is returned by Fence for leases that are not those of a mutex.
+// errNoFence is returned by Fence for any lease other than that of a mutex.
 var errNoFence = errors.New("lock: only the lease of a mutex has a fence")
 
 // Fence returns a fencing token: a number above that of every earlier lease of the mutex.
@@ -27,13 +27,13 @@ func (a *acquisition) fence(ctx context.Context) (int64, error) {
 		return 0, errNoFence
 	}
 	a.mu.Lock()
-	fence := a.fenceNow
+	fence := a.fenceToken
 	a.mu.Unlock()
 	if fence > 0 {
 		return fence, nil
 	}
 	if !a.held() {
-		return 0, a.spec.failed("fence", a.whyEnded())
+		return 0, a.spec.failed("fence", a.notHeldError())
 	}
 	fence, err := a.spec.fence(ctx, &a.secret)
 	if err != nil {
@@ -41,12 +41,12 @@ func (a *acquisition) fence(ctx context.Context) (int64, error) {
 	}
 	if fence == 0 {
 		a.lose(lossMissing)
-		return 0, a.spec.failed("fence", a.whyEnded())
+		return 0, a.spec.failed("fence", a.notHeldError())
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.fenceNow == 0 { // otherwise two calls have asked at once
-		a.fenceNow = fence
+	if a.fenceToken == 0 { // otherwise a concurrent call was first, and all must agree
+		a.fenceToken = fence
 	}
-	return a.fenceNow, nil
+	return a.fenceToken, nil
 }

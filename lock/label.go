@@ -13,10 +13,10 @@ import (
 
 const (
 	maxLabel     = 1024             // bytes
-	labelRefresh = 10 * time.Second // restores a label that Redis has lost
-	labelRetry   = time.Second      // after a failed write
+	labelRefresh = 10 * time.Second // time between writes, which restore a label that Redis has lost
+	labelRetry   = time.Second      // delay after a failed write
 	labelTimeout = 500 * time.Millisecond
-	maxLabelLife = 24 * time.Hour // without a refresh
+	maxLabelTTL  = 24 * time.Hour // longest TTL of a label
 )
 
 // defaultLabel returns the host name and the process ID.
@@ -28,13 +28,13 @@ var defaultLabel = sync.OnceValue(func() string {
 // A labelState is what a Locker knows of its label in Redis. The label is written in the background,
 // so that a free lock stays one command. It is guarded by the Locker's mutex.
 type labelState struct {
-	busy   bool      // a request is under way
-	stored bool      // the key may exist
-	covers time.Time // the latest write was for leases that expire before this time
-	due    time.Time // of the next write
+	busy   bool      // whether a request is in flight
+	stored bool      // whether the key may exist
+	covers time.Time // time until which the latest write keeps the label
+	due    time.Time // when to write again
 }
 
-// keepLabelLocked makes the label outlast a lease that expires at the given time. So the label of a
+// keepLabelLocked keeps the label for longer than a lease that expires at the given time. So the label of a
 // process that has frozen or crashed remains for as long as its locks do.
 func (l *Locker) keepLabelLocked(expires time.Time) {
 	now := time.Now()
@@ -42,9 +42,9 @@ func (l *Locker) keepLabelLocked(expires time.Time) {
 		return
 	}
 	l.label = labelState{busy: true, stored: true, covers: expires.Add(labelRefresh), due: now.Add(labelRefresh)}
-	life := min(l.label.covers.Sub(now), maxLabelLife)
+	ttl := min(l.label.covers.Sub(now), maxLabelTTL)
 	l.run(func() {
-		err := l.setLabel(life)
+		err := l.setLabel(ttl)
 		if err != nil {
 			l.warn(l.closing, "lock: the label was not stored, so Status may lack it", err)
 		}

@@ -11,7 +11,7 @@ import (
 // for concurrent use.
 type Lease struct{ impl leaseImpl }
 
-// A leaseImpl is what a Lease stands for: an acquisition of one lock, or a group of leases.
+// A leaseImpl implements a Lease: an acquisition of one lock, or a group of leases.
 type leaseImpl interface {
 	newContext(parent context.Context, lease leaseImpl) context.Context
 	fence(ctx context.Context) (int64, error)
@@ -23,7 +23,7 @@ type leaseImpl interface {
 	name() string
 	id() string
 	shareToken() string
-	locker() *Locker         // It logs failures. A group names that of its first mutex.
+	locker() *Locker         // the Locker that logs failures; for a group, that of its first mutex
 	blocks(s *lockSpec) bool // reports whether a caller that asks for s may have to wait for the release
 }
 

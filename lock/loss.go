@@ -20,11 +20,11 @@ const (
 func (a *acquisition) lose(how loss) {
 	now := time.Now()
 	a.mu.Lock()
-	failure, reason, isTransfer := a.failure, a.explainLocked(how), a.isTransferLocked(how)
+	failure, reason, isTransfer := a.renewalErr, a.explainLocked(how), a.isTransferLocked(how)
 	if isTransfer && how == lossExpired && a.phase.isLeased() {
 		a.expiredUnwatched = true
 	}
-	if !hasPassed(a.validTo, now) {
+	if !hasPassed(a.validUntil, now) {
 		a.expires = now // Redis no longer has the lock
 	}
 	a.mu.Unlock()
@@ -38,13 +38,13 @@ func (a *acquisition) lose(how loss) {
 	a.atExpiry(func() {
 		a.spec.locker.untrack(a)
 		if failure != nil { // the renewal may have been executed, and then the lock is still held
-			a.spec.releaseLater(a.ctx, true, &a.secret)
+			a.spec.releaseLater(a.ctx, releaseTwice, &a.secret)
 		}
 	})
 }
 
-// wasLost records that Redis no longer had the lock when the holder ended the lease.
-func (a *acquisition) wasLost() {
+// lostAtRelease records that Redis no longer had the lock when the holder ended the lease.
+func (a *acquisition) lostAtRelease() {
 	a.mu.Lock()
 	a.phase, a.reason = phaseLost, a.explainLocked(lossMissing)
 	isTransfer := a.isTransferLocked(lossMissing)

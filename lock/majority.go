@@ -49,17 +49,16 @@ func Majority(mutexes ...*Mutex) AcquireFunc {
 			if !errors.Is(err, ErrNotAcquired) || ctx.Value(oneAttempt{}) != nil {
 				return lease, err
 			}
-			// The pause is random, so that callers who took servers from each other do not do so
-			// again.
-			rediscall.Sleep(ctx, retryPause+rand.N(2*retryPause))
+			// The delay is random, so that callers that split the vote do not collide again.
+			rediscall.Sleep(ctx, retryDelay+rand.N(2*retryDelay))
 		}
 	}
 }
 
 const (
-	retryPause  = 50 * time.Millisecond
-	regainPause = time.Second
-	partTimeout = time.Second // for one server to reply
+	retryDelay     = 50 * time.Millisecond // shortest delay between two attempts
+	reacquireDelay = time.Second           // shortest delay before a group tries again for a missing part
+	voteTimeout    = time.Second           // time for one server to reply
 )
 
 // tryMajority makes one attempt to acquire more than half of the mutexes.
@@ -71,26 +70,26 @@ func tryMajority(ctx context.Context, mutexes, given []*Mutex) (*Lease, error) {
 		voter *Mutex
 		err   error
 	}
-	results, missing := make(chan result, n), slices.Clone(mutexes)
+	results, pending := make(chan result, n), slices.Clone(mutexes)
 	for i := 0; i < n && ctx.Err() == nil; i++ {
 		go func() { results <- result{mutexes[i], g.try(i)} }()
 	}
-	held, refused, spare := 0, 0, n-g.need
+	held, refused, tolerated := 0, 0, n-g.need
 	var failures []error
 	decided := func() bool {
-		return held == g.need || refused > spare || len(failures) > spare || held+refused+len(failures) == n
+		return held == g.need || refused > tolerated || len(failures) > tolerated || held+refused+len(failures) == n
 	}
 	for ctx.Err() == nil && !decided() {
 		var again <-chan time.Time
 		if held+refused >= g.need { // the vote is split, and what this attempt holds blocks all others
-			if !slices.ContainsFunc(missing, (*Mutex).isAnswering) {
+			if !slices.ContainsFunc(pending, (*Mutex).isAnswering) {
 				break
 			}
-			again = time.After(retryPause) // another vote may fail meanwhile
+			again = time.After(retryDelay) // another vote may fail meanwhile
 		}
 		select {
 		case r := <-results:
-			missing = slices.DeleteFunc(missing, func(m *Mutex) bool { return m == r.voter })
+			pending = slices.DeleteFunc(pending, func(m *Mutex) bool { return m == r.voter })
 			switch {
 			case r.err == nil:
 				held++
@@ -106,13 +105,13 @@ func tryMajority(ctx context.Context, mutexes, given []*Mutex) (*Lease, error) {
 	if held == g.need && ctx.Err() == nil && g.held() { // none was lost in the meantime
 		return &g.lease, nil
 	}
-	go g.abandon(g.ctx) // also what is still on its way
+	go g.abandon(g.ctx) // also releases votes that succeed later
 	err := ErrNotAcquired
 	switch {
 	case ctx.Err() != nil:
 		err = contextError(ctx)
-	case len(failures) > spare:
-		err = markedError{joined(failures), ErrNoQuorum}
+	case len(failures) > tolerated:
+		err = sentinelError{joined(failures), ErrNoQuorum}
 	}
 	return nil, &opError{"acquire", g.name(), err}
 }
@@ -131,7 +130,7 @@ func (g *group) vote(i int) (*Lease, error) {
 		defer server.probing.Store(false)
 		ctx = context.WithoutCancel(ctx)
 	}
-	limited, cancel := context.WithTimeout(ctx, partTimeout)
+	limited, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
 	lease, err := m.TryLock(limited)
 	if err == nil || errors.Is(err, ErrNotAcquired) {
@@ -142,7 +141,7 @@ func (g *group) vote(i int) (*Lease, error) {
 		err = named.err // the error of the group names the lock
 	}
 	if limited.Err() != nil { // not the caller's context, so the error must not match DeadlineExceeded
-		err = fmt.Errorf("no reply from Redis within %v", partTimeout)
+		err = fmt.Errorf("no reply from Redis within %v", voteTimeout)
 	}
 	err = fmt.Errorf("%s: %w", g.serverName(m), err)
 	if ctx.Err() == nil {
@@ -177,14 +176,15 @@ func (g *group) try(i int) error {
 	return nil
 }
 
+// tryLater schedules another attempt for mutex i.
 func (g *group) tryLater(i int) {
 	opts := &g.mutexes[i].spec.locker.opts
-	most := opts.MaxHold
+	maxHold := opts.MaxHold
 	if opts.NoRenew {
-		most = g.mutexes[i].spec.ttl
+		maxHold = g.mutexes[i].spec.ttl
 	}
-	time.AfterFunc(regainPause+rand.N(regainPause), func() {
-		if g.ended() == nil && (most == 0 || time.Since(g.began) < most) { // or the group could last for ever
+	time.AfterFunc(reacquireDelay+rand.N(reacquireDelay), func() {
+		if g.ended() == nil && (maxHold == 0 || time.Since(g.began) < maxHold) { // otherwise the group could outlive MaxHold
 			_ = g.try(i)
 		}
 	})

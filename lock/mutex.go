@@ -23,10 +23,10 @@ func (m *Mutex) WithTTL(ttl time.Duration) *Mutex { return &Mutex{m.spec.withTTL
 // the lock, Lock returns an error that matches [ErrNotAcquired].
 //
 // ctx limits only the wait. The lease lasts until it is released.
-func (m *Mutex) Lock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, true) }
+func (m *Mutex) Lock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, waitIfHeld) }
 
 // TryLock acquires the lock if it is free. Otherwise it returns ErrNotAcquired.
-func (m *Mutex) TryLock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, false) }
+func (m *Mutex) TryLock(ctx context.Context) (*Lease, error) { return m.spec.acquire(ctx, failIfHeld) }
 
 // Status returns the current state of the lock. Reading the label of another Locker takes
 // a second round trip.
@@ -43,12 +43,12 @@ func (m *Mutex) Status(ctx context.Context) (Status, error) {
 // After an error, check [Mutex.Status] before calling ForceUnlock again. The first call may
 // have succeeded, and a second one would evict the next holder.
 func (m *Mutex) ForceUnlock(ctx context.Context) error {
-	err := m.spec.ready()
-	if err == nil {
-		err = m.spec.forceUnlock(ctx)
+	if err := m.spec.ready(); err != nil {
+		return m.spec.failed("unlock", err)
 	}
+	err := m.spec.forceUnlock(ctx)
 	if rediscall.MayHaveExecuted(err) {
-		err = markedError{err, ErrUnknown}
+		err = sentinelError{err, ErrUnknown}
 	}
 	if err != nil {
 		return m.spec.failed("unlock", err)

@@ -41,17 +41,17 @@ func (l *Locker) Once(name string, keep time.Duration) *Once { return &Once{l, n
 // second left. A permanent refusal such as NOPERM ends the attempts at once. If they fail,
 // Do logs that and returns nil, and a later call does the work again.
 func (o *Once) Do(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
-	return o.do(ctx, id, true, fn)
+	return o.do(ctx, id, waitIfHeld, fn)
 }
 
 // TryDo is like Do, but does not wait. While the work runs elsewhere, it returns an error
 // that matches ErrNotAcquired. That work may still fail, so the error does not mean that
 // it is done. For finished work TryDo returns false and nil, as Do does.
 func (o *Once) TryDo(ctx context.Context, id string, fn func(context.Context) error) (called bool, err error) {
-	return o.do(ctx, id, false, fn)
+	return o.do(ctx, id, failIfHeld, fn)
 }
 
-func (o *Once) do(ctx context.Context, id string, wait bool, fn func(context.Context) error) (called bool, err error) {
+func (o *Once) do(ctx context.Context, id string, mode waitMode, fn func(context.Context) error) (called bool, err error) {
 	s, err := o.spec(id)
 	if err != nil {
 		return false, &opError{"do", o.name, err}
@@ -59,7 +59,7 @@ func (o *Once) do(ctx context.Context, id string, wait bool, fn func(context.Con
 	if fn == nil {
 		return false, errNil
 	}
-	lease, err := s.acquire(ctx, wait)
+	lease, err := s.acquire(ctx, mode)
 	if errors.Is(err, errDone) {
 		return false, nil
 	}
@@ -67,11 +67,11 @@ func (o *Once) do(ctx context.Context, id string, wait bool, fn func(context.Con
 		return false, err
 	}
 	return true, lease.during(ctx, func(ctx context.Context, _ *Lease) error {
-		err := fn(ctx)
-		if err == nil {
-			_, _ = lease.impl.(*acquisition).complete(o.keep, "") // the work has succeeded, so a failure is only logged
+		if err := fn(ctx); err != nil {
+			return err
 		}
-		return err
+		_, _ = lease.impl.(*acquisition).complete(o.keep, "") // the work has succeeded, so a failure is only logged
+		return nil
 	})
 }
 
@@ -83,10 +83,10 @@ func (o *Once) Forget(ctx context.Context, id string) error {
 	if err != nil {
 		return &opError{"forget", o.name, err}
 	}
-	if err = s.ready(); err == nil {
-		err = s.deleteDoneRecord(ctx)
+	if err := s.ready(); err != nil {
+		return s.failed("forget", err)
 	}
-	if err != nil {
+	if err := s.deleteDoneRecord(ctx); err != nil {
 		return s.failed("forget", err)
 	}
 	return nil
@@ -110,10 +110,10 @@ func (o *Once) Status(ctx context.Context, id string) (OnceStatus, error) {
 	if err != nil {
 		return OnceStatus{}, &opError{"status of", o.name, err}
 	}
-	var value string
-	if err = s.ready(); err == nil {
-		value, err = command(ctx, o.locker.client, "get", s.key())
+	if err := s.ready(); err != nil {
+		return OnceStatus{}, s.failed("status of", err)
 	}
+	value, err := command(ctx, o.locker.client, "get", s.key())
 	switch {
 	case err == redis.Nil:
 		return OnceStatus{}, nil

@@ -31,22 +31,22 @@ func (a *acquisition) complete(keep time.Duration, own outcome) (outcome, error)
 	a.spec.locker.warn(a.ctx, "lock: finished work was not recorded, it may be done again", err)
 	if errors.Is(err, ErrLost) {
 		if leased {
-			a.wasLost()
+			a.lostAtRelease()
 		}
 		return "", err
 	}
-	a.unsure = true // the reply may have been lost, and then the lock is not held any more
+	a.releaseMaybeSent = true // the reply may have been lost, and then the lock is not held any more
 	a.report(Event{Kind: Failed, Err: err})
 	if isOutage { // the caller must not wait through the outage again, for the release
 		a.advance(phaseAbandoned, phaseReleasing, phaseClosed)
-		a.spec.releaseLater(a.ctx, false, &a.secret)
+		a.spec.releaseLater(a.ctx, releaseOnce, &a.secret)
 	}
 	return "", err
 }
 
 const (
-	minRecordTime = 5 * time.Second // Even a caller whose context or lease has ended tries this long.
-	recordMargin  = time.Second     // The attempts end this long before the lease, so that it is not lost.
+	minRecordTime = 5 * time.Second // how long to try even if the context or the lease has ended
+	recordMargin  = time.Second     // time left of the lease when the attempts end, so that it is not lost
 )
 
 var errNoReply = errors.New("no reply from Redis")
@@ -73,7 +73,8 @@ func (a *acquisition) recordDone(keep time.Duration, own outcome) (outcome, erro
 		if !errors.Is(err, context.DeadlineExceeded) { // callers would take it for the end of their own context
 			failure = err
 		}
-		if !rediscall.Sleep(a.spec.locker.closing, retryPause) {
+		rediscall.Sleep(a.spec.locker.closing, retryDelay)
+		if a.spec.locker.closing.Err() != nil {
 			break
 		}
 	}

@@ -101,7 +101,7 @@ func (o *Options) withDefaults() (Options, error) {
 	return opts, checkLength("Options.Label", opts.Label, maxLabel)
 }
 
-// maxTime is a time that both Redis and time.Time can add to the present.
+// maxTime is a duration that neither Redis nor time.Time overflows on.
 const maxTime = 100 * 365 * 24 * time.Hour
 
 // checkTime returns an error if Redis cannot keep a key for the duration d.

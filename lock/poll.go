@@ -104,9 +104,14 @@ func (q *queue) send(p poll) {
 	q.polling = false
 	q.pollIfDue()
 	l.mu.Unlock()
-	if len(gone) > 0 {
-		q.spec.releaseLater(ctx, err != nil, gone...)
+	if len(gone) == 0 {
+		return
 	}
+	mode := releaseOnce
+	if err != nil { // the poll may still arrive
+		mode = releaseTwice
+	}
+	q.spec.releaseLater(ctx, mode, gone...)
 }
 
 // applyReply ends the waits that the reply decides, and schedules the next periodic poll.

@@ -15,9 +15,9 @@ import (
 // replicaTimeout is how long the replicas may take to confirm an acquisition.
 const replicaTimeout = 500 * time.Millisecond
 
-// replicate waits until enough replicas have the lease. WAIT refers to what its own connection has
-// written. So the lease is extended on that connection first, which is replicated after the
-// acquisition.
+// replicate waits until enough replicas have the lease. WAIT covers only the writes of its own
+// connection, so the lease is first extended on that connection. A replica that has the extension also has
+// the earlier acquisition.
 func (a *acquisition) replicate() error {
 	s := a.spec
 	l, want := s.locker, s.locker.opts.Replicas
@@ -35,17 +35,20 @@ func (a *acquisition) replicate() error {
 			_ = p.Process(ctx, extend)
 			return p.Process(ctx, wait)
 		})
-		if extend.Val() == 0 { // this is a new master, which does not have the lock
+		if extend.Val() == 0 { // this is a new primary, which does not have the lock
 			return 0, err
 		}
 		return wait.Val(), err
 	})
-	if err == nil && confirmed < int64(want) {
+	if err != nil {
+		return err
+	}
+	if confirmed < int64(want) {
 		err = fmt.Errorf("%d of %d replicas have confirmed it within %v", confirmed, want, l.opts.ReplicaTimeout)
-		return markedError{err, ErrNotReplicated}
+		return sentinelError{err, ErrNotReplicated}
 	}
-	if err == nil && !a.held() {
-		err = errors.New("it expired before the replicas had confirmed it")
+	if !a.held() {
+		return errors.New("it expired before the replicas had confirmed it")
 	}
-	return err
+	return nil
 }

@@ -28,21 +28,24 @@ func (o *Once) Result(
 		return nil, false, errNil
 	}
 	lease, first, err := s.acquireOrRead(ctx)
-	if called = lease != nil; called {
-		var unrecorded error // during would add ErrLost to it if the lease expired in the outage
+	called = lease != nil
+	if called {
+		var unrecorded error // kept apart, because during would add ErrLost to it if the lease expired in the outage
 		err = lease.during(ctx, func(ctx context.Context, _ *Lease) error {
 			own, err := fn(ctx)
-			if err == nil {
-				first, unrecorded = lease.impl.(*acquisition).complete(o.keep, newOutcome(own))
+			if err != nil {
+				return err
 			}
-			return err
+			first, unrecorded = lease.impl.(*acquisition).complete(o.keep, newOutcome(own))
+			return nil
 		})
 		err = cmp.Or(err, unrecorded)
 	}
 	if err != nil {
 		return nil, called, err
 	}
-	if result, err = first.result(); err != nil {
+	result, err = first.result()
+	if err != nil {
 		return nil, called, s.failed("result of", err)
 	}
 	return result, called, nil
@@ -51,7 +54,7 @@ func (o *Once) Result(
 // acquireOrRead returns the lease under which the caller is to do the work, or the outcome of the work.
 func (s *lockSpec) acquireOrRead(ctx context.Context) (*Lease, outcome, error) {
 	for {
-		lease, err := s.acquire(ctx, true)
+		lease, err := s.acquire(ctx, waitIfHeld)
 		if !errors.Is(err, errDone) {
 			return lease, "", err
 		}
@@ -65,7 +68,7 @@ func (s *lockSpec) acquireOrRead(ctx context.Context) (*Lease, outcome, error) {
 	}
 }
 
-// maxResult is the greatest length of a result, in bytes.
+// maxResult is the maximum length of a result, in bytes.
 const maxResult = 1 << 20
 
 // An outcome is a result as Redis stores it: "=" and its bytes, or "!" and its length if it is too

@@ -22,17 +22,21 @@ func (m *RWMutex) WithTTL(ttl time.Duration) *RWMutex {
 }
 
 // Lock acquires the lock for writing, as Mutex.Lock does.
-func (m *RWMutex) Lock(ctx context.Context) (*Lease, error) { return m.write.acquire(ctx, true) }
+func (m *RWMutex) Lock(ctx context.Context) (*Lease, error) { return m.write.acquire(ctx, waitIfHeld) }
 
 // TryLock acquires the lock for writing, as Mutex.TryLock does.
-func (m *RWMutex) TryLock(ctx context.Context) (*Lease, error) { return m.write.acquire(ctx, false) }
+func (m *RWMutex) TryLock(ctx context.Context) (*Lease, error) {
+	return m.write.acquire(ctx, failIfHeld)
+}
 
 // RLock acquires the lock for reading. It waits as Mutex.Lock does.
-func (m *RWMutex) RLock(ctx context.Context) (*Lease, error) { return m.read.acquire(ctx, true) }
+func (m *RWMutex) RLock(ctx context.Context) (*Lease, error) { return m.read.acquire(ctx, waitIfHeld) }
 
 // TryRLock acquires the lock for reading if there is no writer. Otherwise it returns
 // ErrNotAcquired.
-func (m *RWMutex) TryRLock(ctx context.Context) (*Lease, error) { return m.read.acquire(ctx, false) }
+func (m *RWMutex) TryRLock(ctx context.Context) (*Lease, error) {
+	return m.read.acquire(ctx, failIfHeld)
+}
 
 // Status returns the current state of the lock.
 func (m *RWMutex) Status(ctx context.Context) (Status, error) { return m.write.status(ctx) }
@@ -58,11 +62,13 @@ func (l *Locker) Semaphore(name string, permits int) *Semaphore {
 func (s *Semaphore) WithTTL(ttl time.Duration) *Semaphore { return &Semaphore{s.spec.withTTL(ttl)} }
 
 // Acquire acquires a permit. It waits as Mutex.Lock does.
-func (s *Semaphore) Acquire(ctx context.Context) (*Lease, error) { return s.spec.acquire(ctx, true) }
+func (s *Semaphore) Acquire(ctx context.Context) (*Lease, error) {
+	return s.spec.acquire(ctx, waitIfHeld)
+}
 
 // TryAcquire acquires a permit if one is free. Otherwise it returns ErrNotAcquired.
 func (s *Semaphore) TryAcquire(ctx context.Context) (*Lease, error) {
-	return s.spec.acquire(ctx, false)
+	return s.spec.acquire(ctx, failIfHeld)
 }
 
 // Status returns the current state of the semaphore.

@@ -13,14 +13,14 @@ import (
 type lockSpec struct {
 	locker  *Locker
 	name    string
-	keys    [4]any // They are the strings that prelude.lua describes, boxed once.
+	keys    [4]any // the keys that prelude.lua describes, boxed once to save allocations
 	kind    kind
-	isTerm  bool // the leases are terms of Lead
+	isTerm  bool // whether the leases are terms of Lead
 	ttl     time.Duration
-	millis  any   // It is ttl in milliseconds, boxed once.
-	permits int   // A semaphore admits this many holders.
-	err     error // It says why the name or the number of permits is not valid.
-	ttlErr  error // It says why the TTL is not valid, until withTTL replaces that.
+	millis  any   // ttl in milliseconds, boxed once
+	permits int   // number of holders that a semaphore admits
+	err     error // why the name or the number of permits is invalid
+	ttlErr  error // why the TTL is invalid; apart from err, because withTTL replaces it
 }
 
 // A kind is a kind of holder, as the scripts call it.
@@ -44,8 +44,7 @@ func (l *Locker) newSpec(name string, k kind, permits int) lockSpec {
 	return s
 }
 
-// setKeys sets the keys that prelude.lua describes. It builds them in one piece, because every call
-// of Locker.Mutex does this.
+// setKeys sets the keys that prelude.lua describes.
 func (s *lockSpec) setKeys(prefix, name string) {
 	of := func(kind string) string { return lockfmt.Companion(prefix, kind, name) }
 	s.keys = [...]any{prefix + name, of(lockfmt.Queue), of(lockfmt.Waiters), of(lockfmt.Holders)}
@@ -53,7 +52,7 @@ func (s *lockSpec) setKeys(prefix, name string) {
 
 func (s *lockSpec) key() string { return s.keys[0].(string) }
 
-// ready returns why the lock cannot be used, if so.
+// ready returns an error if the arguments are invalid or the Locker is closed.
 func (s *lockSpec) ready() error {
 	if err := cmp.Or(s.err, s.ttlErr); err != nil {
 		return err
@@ -64,6 +63,7 @@ func (s *lockSpec) ready() error {
 	return nil
 }
 
+// failed wraps err with the operation and the name of the lock.
 func (s *lockSpec) failed(op string, err error) error { return &opError{op, s.name, err} }
 
 // withTTL returns a copy of s with another TTL.
@@ -77,18 +77,18 @@ func (s *lockSpec) withTTL(ttl time.Duration) lockSpec {
 // firstLease returns for how long Redis reserves the lock for a waiter whose turn has come.
 func (s *lockSpec) firstLease() time.Duration { return min(max(s.ttl, minFirstLease), maxFirstLease) }
 
-// maxOutage returns for how long a waiter outlasts failures of Redis. Like the time limit of every
+// maxOutage returns for how long a waiter survives failures of Redis. Like the time limit of every
 // other call, it does not depend on WithTTL.
 func (s *lockSpec) maxOutage() time.Duration { return max(s.locker.opts.TTL, maxFirstLease) }
 
-// maxName is the greatest length of a name, and of an ID of a Once, in bytes.
+// maxName is the maximum length of a name, and of an ID of a Once, in bytes.
 const maxName = 64 << 10
 
 // checkName returns an error if no lock can have this name.
 func checkName(name string) error {
 	err := cmp.Or(checkLength("the name", name, maxName), rediskey.CheckName(truncate(name, maxQuotedName)))
 	if err != nil {
-		return markedError{err, ErrInvalidName}
+		return sentinelError{err, ErrInvalidName}
 	}
 	return nil
 }

@@ -2,12 +2,12 @@ package lock
 
 import "time"
 
-// idleTime is how long an unused Locker keeps its subscription. It leaves some of the documented 10
+// idleTimeout is how long an unused Locker keeps its subscription. It leaves some of the documented 10
 // seconds for closing the connection.
-const idleTime = 7 * time.Second
+const idleTimeout = 7 * time.Second
 
-// tickTime returns how long a lease with the given TTL can do without a timer.
-func tickTime(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
+// tickInterval returns how long a lease with the given TTL can go without a timer of its own.
+func tickInterval(ttl time.Duration) time.Duration { return min(ttl/10, 200*time.Millisecond) }
 
 // tick starts the timers of leases that have none, because most leases end before they need one.
 // It also refreshes the label, and calls itself again while there are live acquisitions.
@@ -33,11 +33,11 @@ func (l *Locker) tick() {
 	l.keepLabelLocked(lastExpiry)
 	switch {
 	case l.ticking:
-		time.AfterFunc(l.tickTime, l.tick)
+		time.AfterFunc(l.tickInterval, l.tick)
 	case l.idle == nil:
-		l.idle = time.AfterFunc(idleTime, l.unsubscribeIfIdle)
+		l.idle = time.AfterFunc(idleTimeout, l.unsubscribeIfIdle)
 	default:
-		l.idle.Reset(idleTime)
+		l.idle.Reset(idleTimeout)
 	}
 }
 

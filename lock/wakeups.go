@@ -23,7 +23,7 @@ func (l *Locker) listen() {
 	ctx, stop := context.WithCancel(l.closing)
 	l.stopListening = stop
 	if topology.IsRing(l.client.Redis) {
-		return // it would subscribe on one server only, and so its waiters poll more often
+		return // a Ring would subscribe on one server only, so its waiters poll faster instead
 	}
 	l.run(func() {
 		subscription := l.client.Redis.Subscribe(ctx, l.channels.(string)+l.shortID())
@@ -32,7 +32,7 @@ func (l *Locker) listen() {
 		for received := range subscription.ChannelWithSubscriptions() { // it reconnects if necessary
 			switch m := received.(type) {
 			case *redis.Subscription:
-				l.catchUp(ctx)
+				l.resync(ctx)
 			case *redis.Message:
 				l.handleMessage(m.Payload)
 			}
@@ -40,9 +40,9 @@ func (l *Locker) listen() {
 	})
 }
 
-// catchUp makes all queues poll and renews all leases, because messages may have been lost before the
+// resync makes all queues poll and renews all leases, because messages may have been lost before the
 // subscription.
-func (l *Locker) catchUp(listening context.Context) {
+func (l *Locker) resync(listening context.Context) {
 	l.mu.Lock()
 	if listening.Err() != nil {
 		l.mu.Unlock()
@@ -91,7 +91,7 @@ func (l *Locker) handleMessage(message string) {
 	}
 	a := l.acquisitions[token]
 	if a == nil && word == "held" && l.idle != nil { // late requests are still arriving
-		l.idle.Reset(idleTime)
+		l.idle.Reset(idleTimeout)
 	}
 	l.mu.Unlock()
 	switch {
@@ -102,7 +102,7 @@ func (l *Locker) handleMessage(message string) {
 	case a == nil && word != "lost" && word != "poll": // the token holds a lock that no caller wants
 		s := &lockSpec{locker: l, ttl: l.opts.TTL}
 		s.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
-		s.releaseLater(l.closing, false, rediscall.Secret(token))
+		s.releaseLater(l.closing, releaseOnce, rediscall.Secret(token))
 	}
 }
 

@@ -1,4 +1,4 @@
--- acquire.lua acquires the lock if that is possible without passing a waiter.
+-- acquire.lua acquires the lock if that is possible without overtaking a waiter.
 --
 -- ARGV[2]  the token of the new holder
 -- ARGV[3]  its kind: "reader", "permit" or another word for an exclusive holder
@@ -11,7 +11,7 @@
 
 if value == 'done' then return -1 end
 local token, kind, permits, ms = ARGV[2], ARGV[3], tonumber(ARGV[4]), tonumber(ARGV[5])
-if extend(token, ms) then return 1 end -- by an earlier run whose reply was lost
+if extend(token, ms) then return 1 end -- an earlier run succeeded, and its reply was lost
 if redis.call('EXISTS', queue) == 1 then
   serve()
   if redis.pcall('EXISTS', queue) == 1 then return 0 end

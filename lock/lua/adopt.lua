@@ -10,7 +10,7 @@
 
 local new, ms = ARGV[2], tonumber(ARGV[3])
 if shared() then return 0 end
-if extend(new, ms) then return 1 end -- by an earlier run whose reply was lost
+if extend(new, ms) then return 1 end -- an earlier run succeeded, and its reply was lost
 for i = 4, #ARGV do
   local old = ARGV[i]
   if extend(old, ms) then

@@ -14,7 +14,7 @@ local result, token, keep, outcome = KEYS[5], ARGV[2], ARGV[3], ARGV[4]
 if value == 'done' then return {'done', redis.call('GET', result) or ''} end
 if value and value ~= token then return {'held', ''} end
 for _, waiter in ipairs(redis.call('HKEYS', waiters)) do tell('poll', waiter) end
-redis.call('DEL', queue, waiters, result) -- before SET, which needs free memory unless the script has written
+redis.call('DEL', queue, waiters, result) -- first, because a full Redis accepts SET only after another write
 redis.call('SET', lock, 'done', 'PX', keep)
 if outcome ~= '' then redis.call('SET', result, outcome, 'PX', keep) end
 return {'stored', ''}

@@ -10,7 +10,7 @@ if shared() then return 0 end
 for i = 2, #ARGV do
   local token = ARGV[i]
   if drop(token) then
-    redis.pcall('ZREM', queue, token) -- after a late request, a holder can stand there, too
+    redis.pcall('ZREM', queue, token) -- a late poll may have queued the holder again
     redis.pcall('HDEL', waiters, token)
     tell('lost', token, ' by token')
     serve()

@@ -1,8 +1,8 @@
-// Package lockfmt names the keys of package lock and reads their values. The operator's command uses it
-// too, so that the two cannot drift.
+// Package lockfmt names the keys of package lock and reads their values. The redispatterns CLI uses it
+// too, so that both agree on the format.
 //
 // Everything here is stored data, which other releases read and write beside this one: it must not
-// change. All keys of one lock lie in one slot, and every key has a TTL. The package sends no
+// change. All keys of one lock are in one slot, and every key has a TTL. The package sends no
 // commands, and may import only rediskey.
 //
 // The lock "order:1" has these keys with the default prefix:
@@ -68,7 +68,7 @@ func Companion(prefix, kind, name string) string {
 // begin with ~.
 const OncePrefix = "~once:"
 
-// ParseOnce takes apart a key without its prefix. It reports false if that is not the key of a Once.
+// ParseOnce splits the key of a Once, without its prefix, into name and ID. For other keys, ok is false.
 // The name of a Once has no colon, but an ID may.
 func ParseOnce(unprefixed string) (name, id string, ok bool) {
 	work, isOnce := strings.CutPrefix(unprefixed, OncePrefix)
@@ -93,8 +93,8 @@ func LockerID(token string) (string, bool) {
 	return token[:LockerIDLen], true
 }
 
-// LabelKey returns the key of a Locker's label. It is no companion: one key serves all locks of the
-// Locker, so it can lie on another server.
+// LabelKey returns the key of a Locker's label. It is not a companion: one key serves all locks of the
+// Locker, so it may be on another server.
 func LabelKey(prefix, lockerID string) string { return prefix + "~label:" + lockerID }
 
 // LeaseID returns a name for the lease with the given token that does not reveal the token.

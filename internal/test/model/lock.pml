@@ -2,10 +2,10 @@
  * lock.pml models calls that acquire, share and release one lock in Redis. README.md explains it.
  *
  * At first everything can go wrong: requests, replies and messages are lost or late, requests are
- * repeated, and processes crash. At some time the network becomes calm, and everything is in time.
+ * repeated, and processes crash. Eventually the network becomes stable, and everything is in time.
  *
  * Options: -DPERMITS=2 is a semaphore. With -DREADERS=1 call 0 is a writer, and the others are readers.
- * With -DLONG=1 no lock expires after the network has become calm, as if the TTL were a day.
+ * With -DLONG=1 no lock expires after the network has become stable, as if the TTL were a day.
  * -DBUG=... plants one of the bugs below.
  */
 
@@ -14,7 +14,7 @@
 #define CLEANUP 3               /* the message "held" releases a lock whose token is still in use */
 #define SHORTEN 4               /* a late poll shortens the lease */
 #define DEAF 5                  /* a process ignores the message "held" */
-#define LAZY 6                  /* a waiter does not poll while it stands in the queue */
+#define LAZY 6                  /* a waiter does not poll while it is in the queue */
 
 #ifndef BUG
 #define BUG 0
@@ -44,9 +44,9 @@ mtype = { ended, waiting, holding };
 mtype at[N] = ended;
 byte valid[N];                  /* how long the caller still believes that it holds the lock */
 bool polled[N];                 /* it has polled since the last tick */
-bool told[N];                   /* a message or a reply says that it has the lock */
+bool notified[N];               /* a message or a reply says that it has the lock */
 
-bool calm;
+bool stable;
 
 #define reads(c) (READERS && c != 0)
 #define number(a) ((a[0] > 0) + (a[1] > 0) + (a[2] > 0))
@@ -55,7 +55,7 @@ bool calm;
 
 #define inQueue(c) (queued > 0 && queue[0] == c || queued > 1 && queue[1] == c || queued > 2 && queue[2] == c)
 #define isOrphan(c) (left[c] > 0 && queued > 0 && (at[c] == ended || BUG == CLEANUP) && BUG != DEAF)
-#define canPoll(c) (!calm || (!polled[c] && !(BUG == LAZY && (inQueue(c) || left[c] > 0))))
+#define canPoll(c) (!stable || (!polled[c] && !(BUG == LAZY && (inQueue(c) || left[c] > 0))))
 
 /* ---- the scripts ---- */
 
@@ -76,12 +76,12 @@ inline dequeue(c) {
 /* serve in prelude.lua. A call that polls gets no message, because the reply tells it. */
 inline serve(polls) {
     do
-    :: queued > 0 && (!calm || at[queue[0]] != waiting) ->      /* it has not polled for a long time */
+    :: queued > 0 && (!stable || at[queue[0]] != waiting) ->      /* it has not polled for a long time */
         head = queue[0]; dequeue(head)
     :: queued > 0 && admits(queue[0]) ->
         head = queue[0]; left[head] = FIRST;
         if
-        :: head != polls && at[head] == waiting && calm -> told[head] = 1
+        :: head != polls && at[head] == waiting && stable -> notified[head] = 1
         :: true                                                 /* it is lost, or does not count */
         fi;
         dequeue(head)
@@ -90,7 +90,7 @@ inline serve(polls) {
     head = 0
 }
 
-/* SET NX for a mutex; acquire.lua for readers and permits, which do not pass waiters */
+/* SET NX for a mutex; acquire.lua for readers and permits, which do not overtake waiters */
 inline acquire(c) {
     if
     :: left[c] == 0 && admits(c) && (queued == 0 || PERMITS == 1 && !reads(c)) -> left[c] = TTL
@@ -123,7 +123,7 @@ inline release(c) {
 
 /* ---- a call ---- */
 
-inline become(c, state, time) { at[c] = state; valid[c] = time; polled[c] = 0; told[c] = 0 }
+inline become(c, state, time) { at[c] = state; valid[c] = time; polled[c] = 0; notified[c] = 0 }
 
 inline hold(c, time) { become(c, holding, time); assert(safe); assert(left[c] == TTL) }
 
@@ -136,55 +136,55 @@ proctype Call(byte c) {
         acquire(c);
         if
         :: left[c] > 0 -> hold(c, TTL)
-        :: left[c] == 0 || !calm -> become(c, waiting, 0)
+        :: left[c] == 0 || !stable -> become(c, waiting, 0)
         fi }
 
-    /* It polls. Before the calm, the late requests below stand for polls whose reply is lost. */
+    /* It polls. While the network is unstable, the late requests below stand for polls whose reply is lost. */
     :: atomic { at[c] == waiting && canPoll(c) -> printf("%d polls\n", c);
-        polled[c] = calm; poll(c); told[c] = (calm && left[c] > 0) }
+        polled[c] = stable; poll(c); notified[c] = (stable && left[c] > 0) }
 
-    /* It hears that it has the lock, and extends its first lease. Before the calm, it can hear that at any time. */
-    :: atomic { at[c] == waiting && (told[c] || !calm) -> printf("%d confirms its lease\n", c);
+    /* It hears that it has the lock, and extends its first lease. While the network is unstable, it can hear that at any time. */
+    :: atomic { at[c] == waiting && (notified[c] || !stable) -> printf("%d confirms its lease\n", c);
         if
         :: left[c] > 0 && BUG == UNCONFIRMED -> hold(c, left[c])
         :: left[c] > 0 && BUG != UNCONFIRMED -> left[c] = TTL; hold(c, TTL)
-        :: else -> told[c] = 0
+        :: else -> notified[c] = 0
         fi }
 
-    :: atomic { at[c] == holding && left[c] > 0 && !calm -> printf("%d renews the lease\n", c);
+    :: atomic { at[c] == holding && left[c] > 0 && !stable -> printf("%d renews the lease\n", c);
         left[c] = TTL; valid[c] = TTL }
-    :: atomic { at[c] == holding && (valid[c] == 1 || !calm) -> printf("%d releases the lock\n", c);
+    :: atomic { at[c] == holding && (valid[c] == 1 || !stable) -> printf("%d releases the lock\n", c);
         become(c, ended, 0); release(c) }
-    :: atomic { at[c] != ended && !calm -> printf("%d gives up or crashes\n", c);
+    :: atomic { at[c] != ended && !stable -> printf("%d gives up or crashes\n", c);
         become(c, ended, 0) }
 
     /* Nobody wants the lock that the token holds. A waiter's poll makes Redis tell the process. */
-    :: atomic { isOrphan(c) -> printf("the process of %d is told that it holds the lock\n", c);
+    :: atomic { isOrphan(c) -> printf("the process of %d learns that it holds the lock\n", c);
         release(c) }
 
     /* A request arrives late, or once more. */
-    :: atomic { !calm -> printf("a late SET of %d arrives\n", c); acquire(c) }
-    :: atomic { !calm -> printf("a late poll of %d arrives\n", c); poll(c) }
-    :: atomic { !calm && left[c] > 0 -> printf("a late extension of %d arrives\n", c); left[c] = TTL }
-    :: atomic { !calm && at[c] == ended -> printf("a late release of %d arrives\n", c); release(c) }
+    :: atomic { !stable -> printf("a late SET of %d arrives\n", c); acquire(c) }
+    :: atomic { !stable -> printf("a late poll of %d arrives\n", c); poll(c) }
+    :: atomic { !stable && left[c] > 0 -> printf("a late extension of %d arrives\n", c); left[c] = TTL }
+    :: atomic { !stable && at[c] == ended -> printf("a late release of %d arrives\n", c); release(c) }
     od
 }
 
 /* ---- time ---- */
 
-/* In the calm, the clock waits for this. */
-#define isDue(c) (at[c] == waiting && (canPoll(c) || told[c]) || at[c] == holding && valid[c] == 1 || \
+/* Once the network is stable, the clock waits for this. */
+#define isDue(c) (at[c] == waiting && (canPoll(c) || notified[c]) || at[c] == holding && valid[c] == 1 || \
     LONG && isOrphan(c))
 
 proctype Clock() {
     byte i;
 
     do
-    :: !calm -> calm = 1
-    :: d_step { !calm || !isDue(0) && !isDue(1) && !isDue(2) ->
+    :: !stable -> stable = 1
+    :: d_step { !stable || !isDue(0) && !isDue(1) && !isDue(2) ->
         do
         :: i < N ->
-            if :: left[i] > 0 && !(LONG && calm) -> left[i]-- :: else fi;
+            if :: left[i] > 0 && !(LONG && stable) -> left[i]-- :: else fi;
             polled[i] = 0;
             if
             :: valid[i] > 1 -> valid[i]--
@@ -201,6 +201,6 @@ proctype Clock() {
 
 init { atomic { run Call(0); run Call(1); run Call(2); run Clock() } }
 
-/* Nobody waits for ever. */
-#define served(c) []<> (at[c] != waiting || !calm)
+/* Nobody waits forever. */
+#define served(c) []<> (at[c] != waiting || !stable)
 ltl { served(0) && served(1) && served(2) }

@@ -11,15 +11,15 @@ if #ARGV == 2 and redis.call('GET', KEYS[1]) == ARGV[2] then
   if redis.call('EXISTS', queue) == 0 then return redis.call('DEL', lock) end
 
   local token = redis.pcall('ZRANGE', queue, '0', '0')[1]
-  local wish = token and token ~= holder and redis.call('HGET', waiters, token)
-  local ms, alive, number = string.match(wish or '', '^mutex %d+ (%d+) (%d+) (%d+)$')
+  local request = token and token ~= holder and redis.call('HGET', waiters, token)
+  local ms, alive_until, poll_number = string.match(request or '', '^mutex %d+ (%d+) (%d+) (%d+)$')
   local time = ms and redis.call('TIME')
-  if time and tonumber(alive) > tonumber(time[1]) * 1000 + tonumber(time[2]) / 1000 then
-    redis.call('ZREM', queue, token, holder) -- after a late request, a holder can stand there, too
+  if time and tonumber(alive_until) > tonumber(time[1]) * 1000 + tonumber(time[2]) / 1000 then
+    redis.call('ZREM', queue, token, holder) -- a late poll may have queued the holder again
     redis.call('HDEL', waiters, token, holder)
-    redis.call('SET', lock, token, 'PX', ms) -- needs free memory unless the script has written
+    redis.call('SET', lock, token, 'PX', ms) -- last, because a full Redis accepts SET only after another write
     local locker_id_len = 18
-    redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, locker_id_len), number .. ' ' .. token .. ' ' .. lock)
+    redis.pcall('PUBLISH', ARGV[1] .. string.sub(token, 1, locker_id_len), poll_number .. ' ' .. token .. ' ' .. lock)
     return 1
   end
 end

@@ -4,7 +4,7 @@
 -- KEYS[2]  the queue: the tokens of all waiters, in order of arrival
 -- KEYS[3]  what each waiter asked for when it last polled
 -- KEYS[4]  the tokens of the readers or permits, by the time at which they expire
--- ARGV[1]  how the names of all channels begin; the Locker's ID is the rest of its channel's name
+-- ARGV[1]  the prefix of all channels; a Locker's ID completes the name of its own
 --
 -- While a cluster moves the slot, a script fails if it touches a key that it has just deleted. So the set of
 -- holders is never emptied before a waiter may enter it, and a queue that may be empty is read with pcall.
@@ -30,7 +30,7 @@ local function tell(word, token, suffix)
   published = redis.pcall('PUBLISH', channel, word .. ' ' .. token .. ' ' .. lock .. (suffix or ''))
 end
 
--- admits reports whether one more may hold the lock. If the set of holders was evicted, their
+-- admits reports whether the lock has room for another holder of this kind. If the set of holders was evicted, their
 -- number is unknown. Then the lock must expire first.
 local function admits(kind, permits)
   if not value then return true end
@@ -73,7 +73,7 @@ local function give(token, kind, ms)
   if not value then
     value = kind .. 's'
     redis.call('SET', lock, value, 'PX', ms)
-    if redis.call('EXISTS', holders) == 1 then -- it has former holders, which make way for token
+    if redis.call('EXISTS', holders) == 1 then -- remove former holders without ever emptying the set
       redis.call('ZADD', holders, 0, token)
       redis.call('ZREMRANGEBYSCORE', holders, '(0', '+inf')
     end
@@ -87,11 +87,11 @@ local function drop(token)
   if not holds(token) then return false end
   if shared() then
     local latest = redis.call('ZRANGE', holders, '-2', '-1', 'WITHSCORES')
-    local others_end = latest[#latest - 1] == token and latest[#latest - 2] or latest[#latest]
-    if #latest == 4 and tonumber(others_end) > now then
+    local others_expire = latest[#latest - 1] == token and latest[#latest - 2] or latest[#latest]
+    if #latest == 4 and tonumber(others_expire) > now then
       redis.call('ZREM', holders, token)
       redis.call('ZREMRANGEBYSCORE', holders, '-inf', now)
-      redis.call('PEXPIREAT', lock, others_end)
+      redis.call('PEXPIREAT', lock, others_expire)
       return true
     end
   end
@@ -99,24 +99,25 @@ local function drop(token)
   return true
 end
 
--- serve hands the lock to the first waiters, as long as it admits them. Each script that may have made
--- room calls it last. It tells their processes, except for the tokens that the caller learns of by the
--- reply. If it stops at a waiter that must wait, it returns for how many milliseconds that one still counts as alive.
-local function serve(replied)
+-- serve hands the lock to the first waiters for as long as it has room, and drops dead ones. Every script that
+-- may have made room calls it last. Each new holder gets its first lease and a message, except for the tokens
+-- in the set in_reply, which the script's reply announces. If serve stops at a waiter that does not fit, it
+-- returns the milliseconds until that waiter counts as dead.
+local function serve(in_reply)
   while true do
     local token = redis.pcall('ZRANGE', queue, '0', '0')[1]
     if not token then break end
-    local kind, permits, ms, alive, number =
+    local kind, permits, ms, alive_until, poll_number =
       string.match(redis.call('HGET', waiters, token) or '', '^(%a+) (%d+) (%d+) (%d+) (%d+)$')
-    local lives = kind and tonumber(alive) > now
-    if lives and not admits(kind, tonumber(permits)) then return tonumber(alive) - now end
-    if lives then
+    local is_alive = kind and tonumber(alive_until) > now
+    if is_alive and not admits(kind, tonumber(permits)) then return tonumber(alive_until) - now end
+    if is_alive then
       give(token, kind, tonumber(ms))
-      if not (replied and replied[token]) then tell(number, token) end
+      if not (in_reply and in_reply[token]) then tell(poll_number, token) end
     end
     redis.call('ZREM', queue, token)
     redis.call('HDEL', waiters, token)
-    if lives and not shared() then return end -- an exclusive holder admits nobody else
+    if is_alive and not shared() then return end -- an exclusive holder admits nobody else
   end
   if not value then redis.call('DEL', lock, holders) end
 end
