@@ -15,30 +15,36 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// All yields each session of the Store once, in no particular order, for administration. It
-// includes guests and needs no UserField. Like ByID it extends no idle timeout, and the
-// sessions have no Token. The loop may save or end them. An error is the last thing it yields.
+// All yields each session of the Store once, in no particular order. It is meant for
+// administration, includes guests, and needs no UserField. As with ByID, no idle timeout is
+// extended and the sessions have no Token. The loop may save or end them. After yielding an
+// error, All stops.
 //
-// Sessions that begin or end during the loop may be missing, and those whose data no longer
-// fits T are left out.
+// Sessions that begin or end during the loop may be missing. Sessions whose data no longer
+// fits T are skipped.
 //
-// All scans every key of Redis and remembers each ID, so do not call it for each request: see
-// [Store.List]. It needs the right to run SCAN, and uses INFO to notice a failover. With a
+// All scans every key in Redis and keeps each ID in memory, so do not call it for each request;
+// see [Store.List]. It needs permission to run SCAN, and uses INFO to detect a failover. With a
 // Cluster or Ring, the client must have the method ForEachMaster or ForEachShard.
 func (s *Store[T]) All(ctx context.Context) iter.Seq2[*Session[T], error] {
 	return func(yield func(*Session[T], error) bool) {
 		for ids, err := range s.db.allIDs(ctx) {
-			sent := time.Now()
-			var found []record
-			if err == nil {
-				found, err = s.db.readAll(ctx, ids, skipOtherTypes)
+			if err != nil {
+				yield(nil, wrap("all", "", err))
+				return
 			}
+			sent := time.Now()
+			found, err := s.db.readAll(ctx, ids, skipOtherTypes)
 			if err != nil {
 				yield(nil, wrap("all", "", err))
 				return
 			}
 			for _, r := range found {
-				if sess, err := s.session(r, sent); err == nil && !yield(sess, nil) {
+				sess, err := s.decode(r, sent)
+				if err != nil {
+					continue // its data no longer fits T
+				}
+				if !yield(sess, nil) {
 					return
 				}
 			}
@@ -48,31 +54,36 @@ func (s *Store[T]) All(ctx context.Context) iter.Seq2[*Session[T], error] {
 
 const (
 	idsPerRead   = 100 // so that one reply stays small, and the copies that the loop gets are recent
-	maxFailovers = 3
+	maxFailovers = 3   // how often a scan starts over
 )
 
-// allIDs yields the IDs in the names of keys, each once, in groups that are not empty.
+// allIDs scans for the keys of sessions. It yields each ID once, in non-empty batches.
 func (d *db) allIDs(ctx context.Context) iter.Seq2[[]string, error] {
 	return func(yield func([]string, error) bool) {
 		seen := map[[sessionfmt.IDLen]byte]struct{}{}
 		passes, err := d.passes(ctx)
-		for failovers := 0; err == nil && passes > 0; {
-			var keys []string
-			for keys, err = range keyscan.Pages(ctx, d.given, d.timeout, keyscan.Escape(d.prefix)+sessionfmt.IDPattern) {
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		pattern := keyscan.Escape(d.prefix) + sessionfmt.IDPattern
+		for failovers := 0; passes > 0; passes-- {
+			for keys, err := range keyscan.Pages(ctx, d.appClient, d.timeout, pattern) {
+				if errors.Is(err, keyscan.ErrFailover) && failovers < maxFailovers {
+					failovers++
+					passes++ // the interrupted pass does not count
+					break
+				}
+				if err != nil {
+					yield(nil, err)
+					return
+				}
 				for ids := range slices.Chunk(d.unseenIDs(keys, seen), idsPerRead) {
 					if !yield(ids, nil) {
 						return
 					}
 				}
 			}
-			if errors.Is(err, keyscan.ErrFailover) && failovers < maxFailovers {
-				failovers, err = failovers+1, nil
-			} else {
-				passes--
-			}
-		}
-		if err != nil {
-			yield(nil, err)
 		}
 	}
 }
@@ -93,13 +104,13 @@ func (d *db) unseenIDs(keys []string, seen map[[sessionfmt.IDLen]byte]struct{}) 
 	return ids
 }
 
-// passes returns how many scans it takes to see every key. In a Cluster, a key can move to a master
+// passes returns how many scans it takes to see every key. In a Cluster, a key can move to a primary
 // that has been scanned already, and the second pass finds it there.
 func (d *db) passes(ctx context.Context) (int, error) {
 	switch {
-	case topology.IsCluster(d.given):
+	case topology.IsCluster(d.appClient):
 		return 2, nil
-	case topology.IsSingle(d.given), topology.IsRing(d.given):
+	case topology.IsSingle(d.appClient), topology.IsRing(d.appClient):
 		return 1, nil
 	}
 	// A wrapper or an AutoPipeliner may hide a Cluster, of which a scan would see only one primary. Every

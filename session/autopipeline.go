@@ -10,14 +10,15 @@ import (
 	"github.com/redispatterns/redispatterns"
 )
 
-// An autoPipelined client lets an AutoPipeliner merge commands of different calls only if many calls are
-// under way. With 128 callers this makes reads about twice as fast, because an AutoPipeliner sends
-// each pipeline by itself. A single caller would wait for others in vain, so it uses a pipeline.
+// autoPipelined wraps an AutoPipeliner of go-redis, which merges single commands of different callers but
+// sends each pipeline separately. While many calls are in flight, the wrapper splits pipelines into single
+// commands, so that they are merged. With few calls there is nothing to merge with, and it keeps the pipeline.
 type autoPipelined struct {
 	redispatterns.Client
-	calls atomic.Int32 // under way
+	calls atomic.Int32 // the number of calls in flight
 }
 
+// fewCalls is the number of concurrent calls up to which pipelines are not split.
 const fewCalls = 8
 
 func (m *autoPipelined) Process(ctx context.Context, cmd redis.Cmder) error {
@@ -27,7 +28,8 @@ func (m *autoPipelined) Process(ctx context.Context, cmd redis.Cmder) error {
 
 func (m *autoPipelined) Pipelined(ctx context.Context, fn func(redis.Pipeliner) error) ([]redis.Cmder, error) {
 	defer m.calls.Add(-1)
-	if m.calls.Add(1) <= fewCalls {
+	inFlight := m.calls.Add(1)
+	if inFlight <= fewCalls {
 		return m.Client.Pipelined(ctx, fn)
 	}
 	var pipeline redis.Pipeline // only collects the commands
@@ -49,15 +51,14 @@ func (m *autoPipelined) Pipelined(ctx context.Context, fn func(redis.Pipeliner) 
 	return cmds, nil
 }
 
-// wait sends a command and waits for the reply, for which an asynchronous AutoPipeliner does not
-// wait.
+// wait sends a command and waits for its reply, even if the AutoPipeliner is asynchronous.
 func (m *autoPipelined) wait(ctx context.Context, cmd redis.Cmder) {
-	_ = m.Client.Process(ctx, once{cmd})
-	_ = cmd.Err()
+	_ = m.Client.Process(ctx, noRetry{cmd})
+	_ = cmd.Err() // blocks until the reply has arrived
 }
 
-// once keeps go-redis from repeating a command. An AutoPipeliner only merges commands that agree in
-// this.
-type once struct{ redis.Cmder }
+// noRetry keeps go-redis from retrying a command. All commands get it, because an AutoPipeliner merges only
+// commands with the same setting.
+type noRetry struct{ redis.Cmder }
 
-func (once) NoRetry() bool { return true }
+func (noRetry) NoRetry() bool { return true }

@@ -33,8 +33,8 @@ func renewalStep[V any](
 		value V
 		err   error // returned as a value, because Retry would try again after an error
 	}
-	entry, _ := b.renewals.LoadOrStore(b.calls.Server(key), make(chan struct{}, parallelRenewals))
-	semaphore := entry.(chan struct{})
+	stored, _ := b.renewals.LoadOrStore(b.calls.Server(key), make(chan struct{}, parallelRenewals))
+	semaphore := stored.(chan struct{})
 	r, err := rediscall.Retry(ctx, b.calls, key, func(ctx context.Context) (result, error) {
 		select {
 		case semaphore <- struct{}{}:

@@ -20,18 +20,18 @@ const maxCookieAge = 400 * 24 * time.Hour
 // Two Managers on one site each need their own Cookie as well as their own [Options.Prefix].
 // Otherwise a login with one replaces the cookie of the other.
 type ManagerOptions struct {
-	Cookie      string        // its name; the default is "__Host-session", or "session" with Insecure, Domain or Path
-	Domain      string        // for subdomains; the default is only this host
-	Path        string        // the default is "/"
-	SameSite    http.SameSite // the default is http.SameSiteLaxMode, or http.SameSiteNoneMode with Partitioned
-	Partitioned bool          // for pages that other sites show in a frame
+	Cookie      string        // the cookie name; the default is "__Host-session", or "session" with Insecure, Domain or Path
+	Domain      string        // the domain whose subdomains share the cookie; the default is only this host
+	Path        string        // the cookie path; the default is "/"
+	SameSite    http.SameSite // the SameSite attribute; the default is http.SameSiteLaxMode, or http.SameSiteNoneMode with Partitioned
+	Partitioned bool          // the Partitioned attribute, for pages that other sites embed in a frame
 
-	// Insecure allows plain HTTP, for development. Without it, browsers may ignore the
-	// cookie.
+	// Insecure allows plain HTTP, for development. Without it, browsers may ignore a
+	// cookie that is set over HTTP.
 	Insecure bool
 
 	// Bearer also accepts "Authorization: Bearer <token>", for mobile apps. If a
-	// request has both, the header counts and the cookie is ignored. Rejected requests
+	// request has both, the header is used and the cookie is ignored. Rejected requests
 	// get a WWW-Authenticate header (RFC 6750).
 	Bearer bool
 
@@ -39,15 +39,17 @@ type ManagerOptions struct {
 	// accepts. The default is status 401.
 	OnMissing func(http.ResponseWriter, *http.Request)
 
-	// OnError responds if one of them cannot load the session. The default logs the error
-	// with log/slog, at most every 10 seconds, and responds with status 503.
+	// OnError responds if RequireUser, RequireFunc or Require cannot load the session.
+	// The default logs the error with log/slog, at most every 10 seconds, and responds
+	// with status 503.
 	OnError func(http.ResponseWriter, *http.Request, error)
 
 	// OnForbidden responds if the function of RequireFunc returns false. The default is
 	// status 403.
 	OnForbidden func(http.ResponseWriter, *http.Request)
 
-	// Persistent makes every cookie outlast the browser, for the Lifetime of the Store.
+	// Persistent makes browsers keep every cookie for the Lifetime of the Store, even
+	// if they are closed.
 	//
 	// Deprecated: Use [Manager.Remember].
 	Persistent bool
@@ -117,8 +119,8 @@ func (o *ManagerOptions) cookie() (http.Cookie, error) {
 func (m *Manager[T]) Cookie(sess *Session[T]) *http.Cookie {
 	c := m.cookie
 	c.Value = sess.Token()
-	if c.Value != "" && sess.own.hash[sessionfmt.FieldRemember] != "" {
-		c.MaxAge = int(math.Ceil(cookieAge(sess.own.record).Seconds()))
+	if c.Value != "" && sess.state.hash[sessionfmt.FieldRemember] != "" {
+		c.MaxAge = int(math.Ceil(cookieAge(sess.state.record).Seconds()))
 	}
 	return &c
 }

@@ -32,8 +32,8 @@ var (
 	rotateScript = script.New(script.Source(luaFiles, "rotate"))
 )
 
-// eval returns the command that runs a script by its source. Unlike a cached script, it cannot fail
-// because Redis does not know it, which would be a nuisance in a pipeline.
+// eval returns a command that runs a script by its source. Pipelines use it, because EVALSHA could fail
+// with NOSCRIPT halfway through them.
 func eval(ctx context.Context, source, key string, args ...any) *redis.IntCmd {
 	return redis.NewIntCmd(ctx, append([]any{"eval", source, 1, key}, args...)...)
 }
@@ -42,12 +42,12 @@ func eval(ctx context.Context, source, key string, args ...any) *redis.IntCmd {
 // when to take the step.
 type db struct {
 	*rediscall.Client
-	given   redispatterns.Client // as the application passed it, because a wrapper hides its servers
-	prefix  string
-	timeout time.Duration
-	idle    time.Duration
-	limited bool // Options.MaxPerUser is set
-	schema  *schema
+	appClient     redispatterns.Client // the application's client, unwrapped so that its servers can be listed
+	prefix        string
+	timeout       time.Duration
+	idle          time.Duration
+	hasMaxPerUser bool
+	schema        *schema
 
 	oneSlot   *budget // the budget of calls whose keys share a slot; its client is the embedded one
 	crossSlot *budget // the budget of pipelines that may reach several servers
@@ -70,33 +70,36 @@ func newDB(client redispatterns.Client, opts Options, schema *schema) (*db, erro
 		c.Redis = &autoPipelined{Client: client}
 	}
 	return &db{
-		Client: c, given: client, prefix: opts.Prefix, timeout: opts.Timeout, idle: opts.IdleTimeout,
-		limited: opts.MaxPerUser > 0, schema: schema, oneSlot: &budget{calls: c}, crossSlot: &budget{calls: crossSlot},
+		Client: c, appClient: client, prefix: opts.Prefix, timeout: opts.Timeout, idle: opts.IdleTimeout,
+		hasMaxPerUser: opts.MaxPerUser > 0, schema: schema, oneSlot: &budget{calls: c}, crossSlot: &budget{calls: crossSlot},
 	}, nil
 }
 
 func (d *db) key(id string) string { return d.prefix + id }
 
-// create creates a session with the given fields, names and values in turn. It returns the time of
-// Redis.
+// create creates a session with the given alternating names and values. It returns the time of
+// creation by the clock of Redis.
 func (d *db) create(ctx context.Context, id string, t sessionfmt.Times, fields []string) (time.Time, error) {
 	args := appendFieldArgs([]any{t.Idle.Milliseconds(), t.Lifetime.Milliseconds()}, fields)
 	created, err := createScript.Int(ctx, d.Client, script.Keys{d.key(id)}, args...)
-	if err == nil && created == 0 {
-		err = errors.New("the key exists")
+	if err != nil {
+		return time.Time{}, err
 	}
-	return time.UnixMicro(created), err
+	if created == 0 {
+		return time.Time{}, errors.New("the key exists")
+	}
+	return time.UnixMicro(created), nil
 }
 
 // read returns the session with the given ID.
 func (d *db) read(ctx context.Context, id string) (record, error) {
 	key := d.key(id)
 	r, err := rediscall.Retry(ctx, d.Client, key, func(ctx context.Context) (record, error) {
-		left, hash := readCommands(ctx, key)
-		if err := d.Pipelined(ctx, left, hash); err != nil {
+		ttl, hash := readCommands(ctx, key)
+		if err := d.Pipelined(ctx, ttl, hash); err != nil {
 			return record{}, err
 		}
-		return d.newRecord(id, left, hash), nil
+		return d.newRecord(id, ttl, hash), nil
 	})
 	if err == nil && !r.exists() {
 		err = ErrNotFound
@@ -104,12 +107,12 @@ func (d *db) read(ctx context.Context, id string) (record, error) {
 	return r, err
 }
 
-// A typePolicy says what a read does about a key that is no hash.
+// A typePolicy says what a read does about a key that is not a hash.
 type typePolicy int
 
 const (
-	failOnOtherTypes typePolicy = iota // an index says that the key is a session
-	skipOtherTypes                     // only its name suggests that
+	failOnOtherTypes typePolicy = iota // for keys that an index lists as sessions
+	skipOtherTypes                     // for keys that are only named like sessions
 )
 
 // readAll returns the sessions with the given IDs, except those that do not exist.
@@ -117,8 +120,8 @@ func (d *db) readAll(ctx context.Context, ids []string, policy typePolicy) ([]re
 	return rediscall.Retry(ctx, d.crossSlot.calls, d.key(ids[0]), func(ctx context.Context) ([]record, error) {
 		cmds := make([]redis.Cmder, 0, 2*len(ids))
 		for _, id := range ids {
-			left, hash := readCommands(ctx, d.key(id))
-			cmds = append(cmds, left, hash)
+			ttl, hash := readCommands(ctx, d.key(id))
+			cmds = append(cmds, ttl, hash)
 		}
 		err := d.Pipelined(ctx, cmds...)
 		if policy == skipOtherTypes {
@@ -154,83 +157,84 @@ func readCommands(ctx context.Context, key any) (*redis.IntCmd, *redis.MapString
 	return redis.NewIntCmd(ctx, args[:2:2]...), redis.NewMapStringStringCmd(ctx, args[2:]...)
 }
 
-// renew extends a session by its idle timeout and returns the time that is left. It also writes c,
+// renew extends a session by its idle timeout and returns its new TTL. It also writes c,
 // unless the session has changed since it was read.
 func (d *db) renew(ctx context.Context, r record, c changes, maxWait time.Duration) (time.Duration, error) {
 	key := d.key(r.id)
 	args := c.args(r.Created.UnixMicro(), r.Idle.Milliseconds(), r.Lifetime.Milliseconds(), r.hash[sessionfmt.FieldVersion])
-	left, err := renewalStep(ctx, d.oneSlot, key, maxWait, func(ctx context.Context) (int64, error) {
+	ttl, err := renewalStep(ctx, d.oneSlot, key, maxWait, func(ctx context.Context) (int64, error) {
 		cmd := eval(ctx, renewSource, key, args...)
 		err := d.Process(ctx, cmd)
 		return cmd.Val(), err
 	})
-	if err == nil && left == 0 {
+	if err == nil && ttl == 0 {
 		err = ErrNotFound
 	}
-	return milliseconds(left), err
+	return milliseconds(ttl), err
 }
 
-// written is the reply to a write.
-type written struct {
-	left       time.Duration // the TTL, after a success
-	newer      string        // the version of another request, after a conflict
-	secretHash string        // the hash of the session's secret, after a conflict
+// A writeResult is the reply to save.lua or rotate.lua.
+type writeResult struct {
+	ttl          time.Duration // the TTL, after a success
+	newerVersion string        // the version that another request has written, after a conflict
+	secretHash   string        // the hash of the session's secret, after a conflict
 }
 
 // save writes changes of a session that still has the given version. If another request has written
 // since, save changes nothing and returns ErrConflict.
-func (d *db) save(ctx context.Context, id, version string, c changes) (written, error) {
+func (d *db) save(ctx context.Context, id, version string, c changes) (writeResult, error) {
 	return d.write(ctx, saveScript, id, c, c.args(version, c.version))
 }
 
-// rotate is like save, but also replaces the secret. The secrets are given by their hashes. The
-// session may have one of those in tried instead of from.
+// rotate is like save, but also replaces the secret whose hash is from with the one whose hash is to. It
+// also accepts a session that has one of the hashes in tried.
 func (d *db) rotate(
 	ctx context.Context, id, version, from, tried, to string, grace time.Duration, c changes,
-) (written, error) {
+) (writeResult, error) {
 	args := c.args(rediscall.Secret(from), rediscall.Secret(tried), rediscall.Secret(to), grace.Milliseconds(), version, c.version)
 	return d.write(ctx, rotateScript, id, c, args)
 }
 
-// write runs save.lua or rotate.lua. If the reply is lost and time remains, it runs the script again,
-// which recognizes its own change. If that reports a conflict, the first run may have succeeded all
-// the same.
-func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (written, error) {
+// write runs save.lua or rotate.lua. If the reply is lost and time remains, it runs the script again, and
+// the script recognizes its own change. A conflict in that second run is reported as ErrNoReply, because
+// the first run may have succeeded before another request wrote.
+func (d *db) write(ctx context.Context, s *script.Script, id string, c changes, args []any) (writeResult, error) {
 	began, keys, conflict := time.Now(), script.Keys{d.key(id)}, ErrConflict
 	reply, err := s.NoRetry().Strings(ctx, d.Client, script.AnyLength, keys, args...)
 	if rediscall.MayHaveExecuted(err) {
 		conflict = fmt.Errorf("%w: %w", ErrNoReply, err)
 		ctx, cancel := context.WithDeadline(ctx, began.Add(d.timeout))
 		defer cancel()
-		if reply, err = s.Strings(ctx, d.Client, script.AnyLength, keys, args...); err != nil {
-			return written{}, conflict
+		reply, err = s.Strings(ctx, d.Client, script.AnyLength, keys, args...)
+		if err != nil {
+			return writeResult{}, conflict
 		}
 	}
 	if err != nil {
-		return written{}, err
+		return writeResult{}, err
 	}
 	switch {
 	case len(reply) < 2:
-		return written{}, fmt.Errorf("the script returned %d values, not 2 or 3", len(reply))
+		return writeResult{}, fmt.Errorf("the script returned %d values, not 2 or 3", len(reply))
 	case reply[0] == c.version:
-		return written{left: milliseconds(sessionfmt.Number(reply[1]))}, nil
+		return writeResult{ttl: milliseconds(sessionfmt.Number(reply[1]))}, nil
 	case reply[0] == "0":
-		return written{}, ErrNotFound
+		return writeResult{}, ErrNotFound
 	case len(reply) == 2: // rotate.lua has found another secret
-		return written{}, conflict
+		return writeResult{}, conflict
 	}
-	return written{newer: reply[0], secretHash: reply[2]}, conflict
+	return writeResult{newerVersion: reply[0], secretHash: reply[2]}, conflict
 }
 
-// lastStep runs the last step of an operation. It still has a second if the client hangs up or the
-// deadline passes.
-func lastStep(ctx context.Context, step func(context.Context) error) error {
-	return within(context.WithoutCancel(ctx), time.Second, step)
+// runDetached runs a final step of an operation. The step gets one second, even if ctx has been canceled
+// or has expired.
+func runDetached(ctx context.Context, step func(context.Context) error) error {
+	return runWithTimeout(context.WithoutCancel(ctx), time.Second, step)
 }
 
-// within runs step with a time limit. If only this limit is exceeded, the error does not match
+// runWithTimeout runs step with a time limit. If only this limit is exceeded, the error does not match
 // context.DeadlineExceeded: callers would take that for the end of their own context.
-func within(ctx context.Context, limit time.Duration, step func(context.Context) error) error {
+func runWithTimeout(ctx context.Context, limit time.Duration, step func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := step(limited)
@@ -240,7 +244,7 @@ func within(ctx context.Context, limit time.Duration, step func(context.Context)
 	return err
 }
 
-// appendFieldArgs appends names and values in turn. Hooks and traces do not see the values.
+// appendFieldArgs appends alternating names and values. Hooks and traces do not see the values.
 func appendFieldArgs(args []any, fields []string) []any {
 	args = slices.Grow(args, len(fields))
 	for i := 0; i < len(fields); i += 2 {

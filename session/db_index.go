@@ -19,10 +19,11 @@ func (d *db) indexKey(user string) string { return sessionfmt.IndexKey(d.prefix,
 
 func (d *db) revocationKey(user string) string { return sessionfmt.RevocationKey(d.prefix, user) }
 
-// cutoffs are what a revocation record says about a session, in microseconds. Without one they are 0.
+// cutoffs are the times in a revocation record that concern one session, in microseconds. They are 0 if
+// there is no record.
 type cutoffs struct {
-	all int64 // of the last EndAll
-	own int64 // of the last EndAll that made no exception for the session
+	all     int64 // the time of the last EndAll
+	session int64 // the time of the last EndAll that made no exception for this session
 }
 
 func (d *db) cutoffsCommand(ctx context.Context, user, id string) *redis.SliceCmd {
@@ -37,8 +38,8 @@ func parseCutoffs(cmd *redis.SliceCmd) (c cutoffs) {
 	if all, ok := reply[0].(string); ok {
 		c = cutoffs{sessionfmt.Number(all), sessionfmt.Number(all)}
 	}
-	if own, ok := reply[1].(string); ok {
-		c.own = sessionfmt.Number(own)
+	if exception, ok := reply[1].(string); ok {
+		c.session = sessionfmt.Number(exception)
 	}
 	return c
 }
@@ -54,17 +55,17 @@ func (d *db) cutoffs(ctx context.Context, user, id string) (cutoffs, error) {
 	})
 }
 
-// An entry is what Redis replies when a session is entered in an index.
-type entry struct {
+// An entryResult is the reply to an entryRequest.
+type entryResult struct {
 	sent        time.Time
-	now         int64 // by the clock of the index, in microseconds
-	count       int64 // at least the number of sessions in the index
+	now         int64 // the time on the index's server, in microseconds
+	count       int64 // an upper bound for the number of the user's sessions
 	cutoffs     cutoffs
-	ownerCutoff int64 // for the user that the session has had so far
+	ownerCutoff int64 // the session's cutoff under its previous owner
 }
 
-// stamp returns the stamp of a session that gets its user now.
-func (e entry) stamp() int64 { return e.cutoffs.next(e.now) }
+// ownedSince returns the time to record for a session that gets its user now.
+func (e entryResult) ownedSince() int64 { return e.cutoffs.next(e.now) }
 
 // An entryRequest asks for a session to be added to the index of a user, or kept there for longer.
 type entryRequest struct {
@@ -75,7 +76,7 @@ type entryRequest struct {
 
 // changesOwner reports whether the session leaves a user whose cutoff must be checked too.
 func (q entryRequest) changesOwner() bool {
-	return q.session.owner.stamped && q.session.owner.user != q.user
+	return q.session.owner.isMarked && q.session.owner.user != q.user
 }
 
 func (d *db) budgetFor(q entryRequest) *budget {
@@ -85,27 +86,27 @@ func (d *db) budgetFor(q entryRequest) *budget {
 	return d.oneSlot
 }
 
-// enter adds a session to a user's index.
-func (d *db) enter(ctx context.Context, user string, r record) (entry, error) {
-	q := entryRequest{user: user, session: r, countFormat1: d.limited}
-	return rediscall.Retry(ctx, d.budgetFor(q).calls, d.indexKey(user), func(ctx context.Context) (entry, error) {
+// addToIndex adds a session to a user's index.
+func (d *db) addToIndex(ctx context.Context, user string, r record) (entryResult, error) {
+	q := entryRequest{user: user, session: r, countFormat1: d.hasMaxPerUser}
+	return rediscall.Retry(ctx, d.budgetFor(q).calls, d.indexKey(user), func(ctx context.Context) (entryResult, error) {
 		return d.sendEntry(ctx, q)
 	})
 }
 
-// reenter is enter as a step of a renewal.
-func (d *db) reenter(ctx context.Context, r record, maxWait time.Duration) (entry, error) {
-	q := entryRequest{user: r.owner.user, session: r, countFormat1: d.limited && r.isUnsettled()}
-	return renewalStep(ctx, d.budgetFor(q), d.indexKey(q.user), maxWait, func(ctx context.Context) (entry, error) {
+// refreshIndex is addToIndex as a step of a renewal.
+func (d *db) refreshIndex(ctx context.Context, r record, maxWait time.Duration) (entryResult, error) {
+	q := entryRequest{user: r.owner.user, session: r, countFormat1: d.hasMaxPerUser && r.needsIndexing()}
+	return renewalStep(ctx, d.budgetFor(q), d.indexKey(q.user), maxWait, func(ctx context.Context) (entryResult, error) {
 		return d.sendEntry(ctx, q)
 	})
 }
 
 // sendEntry writes an index entry that outlives the session, and reads the revocation record.
-func (d *db) sendEntry(ctx context.Context, q entryRequest) (e entry, err error) {
+func (d *db) sendEntry(ctx context.Context, q entryRequest) (e entryResult, err error) {
 	user, r := q.user, q.session
 	e.sent = time.Now()
-	keep := 2*r.Idle + time.Minute
+	keep := 2*r.Idle + time.Minute // the renewal that extends the session may reach Redis late
 	entered := redis.NewIntSliceCmd(ctx, "eval", enterSource, 1, d.indexKey(user), r.id, keep.Milliseconds())
 	revoked := d.cutoffsCommand(ctx, user, r.id)
 	cmds, ownerRevoked := []redis.Cmder{entered, revoked}, revoked
@@ -128,12 +129,12 @@ func (d *db) sendEntry(ctx context.Context, q entryRequest) (e entry, err error)
 		return e, fmt.Errorf("the script returned %d values, not 2", len(reply))
 	}
 	e.count, e.now = e.count+reply[0], reply[1]
-	e.cutoffs, e.ownerCutoff = parseCutoffs(revoked), parseCutoffs(ownerRevoked).own
+	e.cutoffs, e.ownerCutoff = parseCutoffs(revoked), parseCutoffs(ownerRevoked).session
 	return e, nil
 }
 
-// leave removes sessions that have ended from a user's index.
-func (d *db) leave(ctx context.Context, user string, ids ...string) error {
+// removeFromIndex removes sessions that have ended from a user's index.
+func (d *db) removeFromIndex(ctx context.Context, user string, ids ...string) error {
 	_, err := rediscall.Retry(ctx, d.crossSlot.calls, d.indexKey(user), func(ctx context.Context) (struct{}, error) {
 		from := func(key string) redis.Cmder { return redis.NewIntCmd(ctx, appendStrings([]any{"zrem", key}, ids)...) }
 		return struct{}{}, d.withFormat1Index(ctx, from(d.format1IndexKey(user)), from(d.indexKey(user)))
@@ -141,15 +142,15 @@ func (d *db) leave(ctx context.Context, user string, ids ...string) error {
 	return err
 }
 
-// entries returns the IDs in a user's index. Some of their sessions may have ended.
-func (d *db) entries(ctx context.Context, user string) ([]string, error) {
+// indexedIDs returns the IDs in a user's index. Some of their sessions may have ended.
+func (d *db) indexedIDs(ctx context.Context, user string) ([]string, error) {
 	return rediscall.Retry(ctx, d.crossSlot.calls, d.indexKey(user), func(ctx context.Context) ([]string, error) {
 		return d.readIndexes(ctx, user)
 	})
 }
 
-// entriesAndCutoff is like entries, but also returns a cutoff that covers all stamps so far.
-func (d *db) entriesAndCutoff(ctx context.Context, user string) (ids []string, cutoff int64, err error) {
+// indexedIDsAndCutoff is like indexedIDs, but also returns a cutoff that revokes every login so far.
+func (d *db) indexedIDsAndCutoff(ctx context.Context, user string) (ids []string, cutoff int64, err error) {
 	type reply struct {
 		ids    []string
 		cutoff int64
@@ -177,7 +178,7 @@ type target struct {
 // A condition requires a field of a session to have a value. The zero condition is always met.
 type condition struct{ field, value string }
 
-// An endResult has the IDs of the targets that existed.
+// An endResult has the IDs of the targets that were ended, and of those that failed their condition.
 type endResult struct{ ended, spared []string }
 
 // end ends sessions of user, and writes rev unless it is nil. After an error, some may have ended.
@@ -190,14 +191,14 @@ func (d *db) end(ctx context.Context, user string, targets []target, rev *revoca
 	if len(targets) == 1 && rev == nil {
 		b = d.oneSlot
 	}
-	executed := make([]bool, len(targets)) // an attempt may have ended the target, so a later one finds nothing
+	executed := make([]bool, len(targets)) // whether an earlier attempt may have ended the target
 	return rediscall.Retry(ctx, b.calls, key, func(ctx context.Context) (result endResult, err error) {
 		cmds := make([]redis.Cmder, len(targets), len(targets)+1)
 		for i, t := range targets {
 			cmds[i] = eval(ctx, endSource, d.key(t.id), t.field, rediscall.Secret(t.value))
 		}
 		if rev != nil {
-			// By then each session has been renewed or has expired, even a remembered one. Another Store
+			// After this time, each session has been renewed or has expired, even a remembered one. Another Store
 			// may have created it, so Options.RememberLifetime does not shorten this.
 			keep := max(maxCookieAge, d.idle) + time.Minute
 			args := appendStrings([]any{rev.cutoff, keep.Milliseconds()}, rev.except)

@@ -47,14 +47,13 @@ func (s *Store[T]) Update(ctx context.Context, sess *Session[T], fn func(*T) err
 //
 // Deprecated: Use [Session.Rotate] or [Manager.Rotate].
 func (s *Store[T]) Rotate(ctx context.Context, sess *Session[T]) error {
-	err := sess.check()
-	if err == nil {
-		err = s.rotate(ctx, sess)
+	if err := sess.check(); err != nil {
+		return sess.wrap("rotate", err)
 	}
-	if err == nil {
-		err = s.tryTouch(ctx, sess)
+	if err := s.rotate(ctx, sess); err != nil {
+		return sess.wrap("rotate", err)
 	}
-	return sess.wrap("rotate", err)
+	return sess.wrap("rotate", s.tryTouch(ctx, sess))
 }
 
 // tryTouch renews sess after a write that the caller must not repeat.
@@ -83,10 +82,10 @@ func (s *Store[T]) Destroy(ctx context.Context, id string) error {
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
-	if err == nil {
-		err = s.end(ctx, r, &credentials{anyUser: true})
+	if err != nil {
+		return wrap("destroy", s.db.key(id), err)
 	}
-	return wrap("destroy", s.db.key(id), err)
+	return wrap("destroy", s.db.key(id), s.end(ctx, r, &credentials{anyUser: true}))
 }
 
 // DestroyAll is like EndAll, but also returns how many sessions it has ended.
@@ -124,5 +123,5 @@ func (m *Manager[T]) LogoutOthers(r *http.Request) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return m.store.DestroyAll(ctx, sess.own.owner.user, sess.ID)
+	return m.store.DestroyAll(ctx, sess.state.owner.user, sess.ID)
 }

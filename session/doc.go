@@ -18,7 +18,7 @@
 // [Manager.End] at logout. To change a session, they call [Session.Save] or
 // [Session.Update], an atomic read-modify-write.
 //
-// Only Start, Remember and Rotate issue a new token, and so prevent session fixation. Do
+// Only Start, Remember and Rotate issue a new token, which prevents session fixation. Do
 // not log a user in by saving the user field.
 //
 // A session whose user field is zero belongs to a guest. [Manager.GetOrStart] starts one
@@ -31,9 +31,8 @@
 // Concurrent requests that change different fields do not overwrite each other. A
 // session that has ended stays ended, even if a slow request saves it afterwards.
 //
-// [ErrNotFound] means that there is no session. After any other error this is
-// unknown, for example because Redis is unavailable. Answer it with status 503, not
-// with the login page.
+// [ErrNotFound] means that there is no session. Any other error, such as an outage of
+// Redis, says nothing about the session: respond with status 503, not with the login page.
 //
 // The guide shows a program for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/sessions.md

@@ -9,7 +9,7 @@ import (
 var (
 	// ErrNotFound is returned if a session has ended or never existed, or if its token
 	// is invalid. A session also counts as not found if its data no longer fits the
-	// struct, for example after a deployment. The next login or logout ends it.
+	// struct, for example after a deployment. The next login or logout deletes it.
 	ErrNotFound = errors.New("session: not found")
 
 	// ErrConflict is returned if concurrent writes kept a Save, Update or Rotate from
@@ -20,7 +20,7 @@ var (
 	// written.
 	ErrTooLarge = errors.New("session: too large")
 
-	// ErrNoReply is returned by Save, Update and Rotate if Redis did not reply: the
+	// ErrNoReply is returned by Save, Update and Rotate if Redis did not reply. The
 	// change may or may not have been made.
 	ErrNoReply = errors.New("session: no reply")
 )

@@ -21,7 +21,7 @@ func (r record) format1Fields() []string {
 	return []string{sessionfmt.Format1End, sessionfmt.Format1Seen}
 }
 
-// format1Now returns the time of the server that has a session. In format 2 it follows from the TTL.
+// format1Now returns the time on the server that has a session. Format 2 derives that time from the TTL.
 func (d *db) format1Now(ctx context.Context, id string) (time.Time, error) {
 	return rediscall.Retry(ctx, d.Client, d.key(id), func(ctx context.Context) (time.Time, error) {
 		now := eval(ctx, nowSource, d.key(id))
@@ -33,7 +33,7 @@ func (d *db) format1Now(ctx context.Context, id string) (time.Time, error) {
 func (d *db) format1IndexKey(user string) string { return sessionfmt.Format1IndexKey(d.prefix, user) }
 
 // withFormat1Index sends cmds and old, a command for the index of format 1, in one round trip. Format 2
-// does not reserve that key. If it has another type or is forbidden, it is no index and counts as empty.
+// does not reserve that key. If it has another type or is forbidden, it is treated as an empty index.
 func (d *db) withFormat1Index(ctx context.Context, old redis.Cmder, cmds ...redis.Cmder) error {
 	err := d.Pipelined(ctx, append(slices.Clip(cmds), old)...)
 	if !redis.HasErrorPrefix(old.Err(), "WRONGTYPE") && !redis.HasErrorPrefix(old.Err(), "NOPERM") {
@@ -47,11 +47,11 @@ func (d *db) withFormat1Index(ctx context.Context, old redis.Cmder, cmds ...redi
 	return nil
 }
 
-// readIndexes returns the IDs in a user's indexes of both formats. It sends also in the same round trip.
-func (d *db) readIndexes(ctx context.Context, user string, also ...redis.Cmder) ([]string, error) {
+// readIndexes returns the IDs in a user's indexes of both formats. The extra commands go in the same round trip.
+func (d *db) readIndexes(ctx context.Context, user string, extra ...redis.Cmder) ([]string, error) {
 	current := redis.NewStringSliceCmd(ctx, "zrange", d.indexKey(user), 0, -1)
 	old := redis.NewStringSliceCmd(ctx, "zrange", d.format1IndexKey(user), 0, -1)
-	if err := d.withFormat1Index(ctx, old, append([]redis.Cmder{current}, also...)...); err != nil {
+	if err := d.withFormat1Index(ctx, old, append([]redis.Cmder{current}, extra...)...); err != nil {
 		return nil, err
 	}
 	ids := current.Val()

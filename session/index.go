@@ -12,13 +12,13 @@ import (
 )
 
 // The index of a user is a sorted set of the IDs of the user's sessions. A login and each renewal
-// enter the session, so an entry that was lost comes back. An entry expires after its session.
-// Logouts remove it, and everybody else ignores entries whose session has ended or belongs to
+// add the session to it, so a lost entry is restored. An entry expires after its session.
+// Logouts remove it, and readers ignore entries whose session has ended or belongs to
 // another user.
 
 // List returns the sessions of a user, oldest first. The user is the value of the field
-// that Options.UserField names, as text. List returns an error if the field cannot have
-// this value.
+// that Options.UserField names, as text, such as "42" for an integer. List returns an error
+// if the field cannot have this value. The sessions have no Token.
 func (s *Store[T]) List(ctx context.Context, user string) ([]*Session[T], error) {
 	if err := s.checkUser(user); err != nil {
 		return nil, wrap("list", user, err)
@@ -33,19 +33,20 @@ func (s *Store[T]) List(ctx context.Context, user string) ([]*Session[T], error)
 	})
 	var list []*Session[T]
 	for _, r := range found {
-		if sess, err := s.session(r, sent); err == nil { // otherwise it no longer fits T
-			*sess.own.creds = credentials{user: user}
+		if sess, err := s.decode(r, sent); err == nil { // otherwise it no longer fits T
+			*sess.state.creds = credentials{user: user}
 			list = append(list, sess)
 		}
 	}
 	return list, nil
 }
 
-// UpdateAll applies fn to all sessions of a user, for example after a change of role.
-// Change your database first. A concurrent login or UpdateAll can still store older data,
-// so each should read the database again afterwards, and repeat if it differs. After an
-// error, some sessions may have changed. Sessions whose data no longer fits T are left out;
-// EndAll ends them. UpdateAll does not extend idle timeouts.
+// UpdateAll applies fn to all sessions of a user, for example after a change of role. It does
+// not extend idle timeouts, and skips sessions whose data no longer fits T. After an error,
+// some sessions may have changed.
+//
+// Change your database first. A concurrent login or UpdateAll can still store older data, so
+// after either of them, read the database again and retry if it has changed.
 //
 // In a handler, pass context.WithoutCancel(r.Context()). Otherwise the sessions keep the old
 // data if the client hangs up after the database has changed.
@@ -60,24 +61,25 @@ func (s *Store[T]) updateAll(ctx context.Context, user string, fn func(*T) error
 	if err := s.checkUser(user); err != nil {
 		return err
 	}
-	ids, err := s.db.entries(ctx, user)
+	ids, err := s.db.indexedIDs(ctx, user)
 	if err != nil {
 		return err
 	}
-	var failed, stopped error
+	var failed, fnErr error
 	for _, id := range ids {
 		sess := newSession(s, record{id: id})
-		*sess.own.creds = credentials{user: user}
+		*sess.state.creds = credentials{user: user}
 		err := s.update(ctx, sess, func(data *T) error {
-			stopped = fn(data)
-			return stopped
+			fnErr = fn(data)
+			return fnErr
 		})
-		if err == nil || (errors.Is(err, ErrNotFound) && stopped == nil) {
+		if err == nil || (errors.Is(err, ErrNotFound) && fnErr == nil) {
 			continue
 		}
 		failed = errors.Join(failed, &prefixedError{strconv.Quote(s.db.key(id)), err})
-		if stopped != nil || (!rediscall.IsServerError(err) && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrTooLarge)) {
-			break // if Redis does not reply, the other sessions would take as long
+		concernsOneSession := rediscall.IsServerError(err) || errors.Is(err, ErrConflict) || errors.Is(err, ErrTooLarge)
+		if fnErr != nil || !concernsOneSession {
+			break // if Redis does not reply, each further session would time out too
 		}
 	}
 	return failed
@@ -85,7 +87,7 @@ func (s *Store[T]) updateAll(ctx context.Context, user string, fn func(*T) error
 
 // sessionsOf returns the sessions of a user in the order of the index.
 func (s *Store[T]) sessionsOf(ctx context.Context, user string) ([]record, error) {
-	ids, err := s.db.entries(ctx, user)
+	ids, err := s.db.indexedIDs(ctx, user)
 	if err != nil || len(ids) == 0 {
 		return nil, err
 	}

@@ -31,7 +31,8 @@ func (l *loadLock) lockUnlessDeadlock(ctx context.Context) bool {
 		l.Lock()
 		return true
 	}
-	if !l.addWaiters(held) {
+	canWait := l.addWaiters(held)
+	if !canWait {
 		return false
 	}
 	l.Lock()

@@ -11,14 +11,16 @@ import (
 )
 
 // Redis may evict a user's index, and EndAll then misses sessions. So EndAll also writes a cutoff to
-// the user's revocation record. A renewal ends a session whose stamp, the time at which it got its
-// user, is not after the cutoff. The stamp is part of the session's sessionfmt.Mark. Both times
-// follow the clock of the server that has the index.
+// the user's revocation record. A renewal ends a session that got its user at or before the cutoff.
+// That time, ownedSince, is part of the session's mark. Both times follow
+// the clock of the server that has the index.
 
-// EndAll ends all sessions of a user, except those with the given IDs. If Redis has evicted
-// the user's index, the sessions end at their next renewal instead of at once. For that,
-// EndAll leaves a revocation record, whose key contains the user. It takes about 190 bytes
-// for 400 days.
+// EndAll ends all sessions of a user, except those with the given IDs. The user is given as
+// for [Store.List].
+//
+// If Redis has evicted the user's index, the sessions end at their next renewal instead of at
+// once. To make that possible, EndAll stores a small revocation record for 400 days. Its key
+// contains the user.
 //
 // In a handler, pass context.WithoutCancel(r.Context()). Otherwise the sessions remain if
 // the client hangs up.
@@ -38,21 +40,21 @@ func (s *Store[T]) endAll(ctx context.Context, user string, except []string) (in
 		return 0, err
 	}
 	// The cutoff is fixed before it is written, so that a write that arrives late spares later logins.
-	ids, cutoff, err := s.db.entriesAndCutoff(ctx, user)
+	ids, cutoff, err := s.db.indexedIDsAndCutoff(ctx, user)
 	if err != nil {
 		return 0, err
 	}
-	// A user that the field cannot hold is a mistake, unless an earlier type has left sessions.
+	// A user that the field cannot hold is the caller's mistake, unless sessions of an earlier type remain.
 	if err := s.schema.checkText(user); err != nil && len(ids) == 0 {
 		return 0, err
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(except, id) })
-	return s.endThose(ctx, Ended, user, ids, &revocation{cutoff, except})
+	return s.endIfOwned(ctx, Ended, user, ids, &revocation{cutoff, except})
 }
 
-// endThose ends those of the given sessions that belong to user, and returns how many. It also writes
+// endIfOwned ends those of the given sessions that belong to user, and returns how many. It also writes
 // rev, unless that is nil.
-func (s *Store[T]) endThose(ctx context.Context, kind EventKind, user string, ids []string, rev *revocation) (int, error) {
+func (s *Store[T]) endIfOwned(ctx context.Context, kind EventKind, user string, ids []string, rev *revocation) (int, error) {
 	targets := make([]target, len(ids))
 	for i, id := range ids {
 		targets[i] = target{id, condition{s.opts.UserField, user}}
@@ -64,7 +66,7 @@ func (s *Store[T]) endThose(ctx context.Context, kind EventKind, user string, id
 	}
 	s.observe(ctx, kind, user, result.ended...)
 	if err == nil && len(ids) > 0 {
-		s.report(ctx, "leave index", user, "", s.db.leave(ctx, user, ids...)) // otherwise the entries expire
+		s.report(ctx, "leave index", user, "", s.db.removeFromIndex(ctx, user, ids...)) // otherwise the entries expire
 	}
 	return len(result.ended), err
 }
@@ -111,14 +113,14 @@ func (s *Store[T]) end(ctx context.Context, r record, c *credentials) error {
 	return err
 }
 
-// isRevoked makes the check of a renewal that is due, for reads that never renew. They would otherwise
-// accept a session that EndAll has missed for its whole idle timeout. As in a renewal, a failure is
-// only reported.
+// isRevoked checks the revocation record when a renewal is due, on behalf of reads that never renew. They
+// would otherwise accept a session that EndAll has missed until it expires. If the check fails, isRevoked
+// reports the error to the Observer and returns false.
 func (s *Store[T]) isRevoked(ctx context.Context, r record, began time.Time) bool {
-	if r.owner.user == "" || !s.isDue(r) {
+	if r.owner.user == "" || !s.isRenewalDue(r) {
 		return false
 	}
-	err := within(ctx, s.opts.Timeout-time.Since(began), func(ctx context.Context) error {
+	err := runWithTimeout(ctx, s.opts.Timeout-time.Since(began), func(ctx context.Context) error {
 		_, err := s.checkRevocation(ctx, r)
 		return err
 	})
@@ -129,21 +131,22 @@ func (s *Store[T]) isRevoked(ctx context.Context, r record, began time.Time) boo
 	return false
 }
 
-// checkRevocation returns a stamp for a user's session, or ErrNotFound if it was revoked. It only reads.
-func (s *Store[T]) checkRevocation(ctx context.Context, r record) (since int64, err error) {
+// checkRevocation returns the ownedSince of a user's session, or ErrNotFound if it was revoked. It only reads.
+func (s *Store[T]) checkRevocation(ctx context.Context, r record) (ownedSince int64, err error) {
 	cutoffs, err := s.db.cutoffs(ctx, r.owner.user, r.id)
-	if err != nil || r.owner.since > cutoffs.own {
-		return r.owner.since, err
+	if err != nil || r.owner.ownedSince > cutoffs.session {
+		return r.owner.ownedSince, err
 	}
-	if r.owner.stamped {
+	if r.owner.isMarked {
 		return 0, ErrNotFound
 	}
-	// The session may have got its user after the cutoff. Then it is in the index, which EndAll had emptied.
-	ids, err := s.db.entries(ctx, r.owner.user)
+	// Without a mark, only the time of creation is known, and the login may have come after the cutoff. If so,
+	// the session is in the index, which EndAll had emptied.
+	ids, err := s.db.indexedIDs(ctx, r.owner.user)
 	if err == nil && !slices.Contains(ids, r.id) {
 		err = ErrNotFound
 	}
-	return cutoffs.own + 1, err
+	return cutoffs.session + 1, err
 }
 
 // endRevoked ends a session that EndAll has missed, and returns ErrNotFound. After a failure, the
@@ -160,7 +163,7 @@ func (s *Store[T]) remove(ctx context.Context, r record, cond condition) (endRes
 	user := r.owner.user
 	result, err := s.db.end(ctx, user, []target{{r.id, cond}}, nil)
 	if err == nil && user != "" && len(result.spared) == 0 {
-		s.report(ctx, "leave index", user, r.id, s.db.leave(ctx, user, r.id))
+		s.report(ctx, "leave index", user, r.id, s.db.removeFromIndex(ctx, user, r.id))
 	}
 	return result, err
 }

@@ -8,7 +8,7 @@ import (
 	"net/http"
 )
 
-// errMisconfigured marks a guard that can admit nobody because of a mistake in the program.
+// errMisconfigured is the error of middleware that rejects all requests because of a programming mistake.
 var errMisconfigured = errors.New("session: every request is rejected")
 
 // RequireUser is like Middleware, but admits only logged-in users: sessions whose
@@ -36,7 +36,7 @@ func (m *Manager[T]) RequireFunc(allow func(T) bool) func(http.Handler) http.Han
 		}
 		return m.withSession(func(w http.ResponseWriter, r *http.Request, sess *Session[T]) {
 			switch {
-			case m.store.opts.UserField != "" && sess.own.owner.user == "":
+			case m.store.opts.UserField != "" && sess.state.owner.user == "":
 				m.missing(w, r)
 			case !allow(sess.Data):
 				m.challenge(w, r, "insufficient_scope")
@@ -51,8 +51,8 @@ func (m *Manager[T]) RequireFunc(allow func(T) bool) func(http.Handler) http.Han
 // Require is like Middleware, but rejects requests without a session, by default with
 // status 401.
 //
-// Warning: Require admits guests, such as a visitor whose session only holds a cart. As a
-// login check, use [Manager.RequireUser].
+// Warning: Require admits guests, such as a visitor whose session only holds a cart. To
+// require a login, use [Manager.RequireUser].
 func (m *Manager[T]) Require(next http.Handler) http.Handler {
 	return m.withSession(func(w http.ResponseWriter, r *http.Request, _ *Session[T]) { next.ServeHTTP(w, r) })
 }
@@ -103,7 +103,7 @@ func (m *Manager[T]) logAndReject(w http.ResponseWriter, r *http.Request, err er
 	if errors.Is(err, errMisconfigured) {
 		status = http.StatusInternalServerError
 	}
-	if !errors.Is(err, context.Canceled) { // a client that hangs up is no failure
+	if !errors.Is(err, context.Canceled) { // a client that hangs up is not a failure
 		m.log.Log(r.Context(), slog.LevelError, "session: request rejected", "status", status, "err", err)
 	}
 	respond(w, status)

@@ -24,8 +24,8 @@ func splitToken(token string) (id, secret string, ok bool) {
 	return id, secret, ok && sessionfmt.IsID(id) && sessionfmt.IsRandomText(secret, secretLen)
 }
 
-// hashSecret returns the SHA-256 of a secret in 43 letters, which Redis stores. With more than 64,
-// a hash takes twice the memory.
+// hashSecret returns the SHA-256 of a secret in base64, which Redis stores. Its 43 bytes are within
+// the 64 up to which Redis encodes a hash compactly.
 func hashSecret(secret string) string {
 	h := hashOf(secret)
 	return string(h[:])

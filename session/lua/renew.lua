@@ -16,7 +16,7 @@ local created, idle, lifetime = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(A
 local time = redis.call('TIME')
 local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
 local left = math.min(idle, math.floor(created / 1000) + lifetime - now)
--- A full Redis refuses a script that begins with HSET.
+-- PEXPIREAT is the first write, because a full Redis refuses a script that begins with HSET.
 redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', now + left))
 if left <= 0 or redis.call('EXISTS', KEYS[1]) == 0 then return 0 end -- its last millisecond may just have passed
 redis.call('HSET', KEYS[1], '_c', string.format('%.0f %.0f %.0f %.0f', created, idle, lifetime, now))

@@ -14,11 +14,12 @@
 -- Returns the version that the session has now, 0 if the session has ended, or -1 if it has another
 -- secret; and its TTL in milliseconds. If another request has written, the hash of the secret follows.
 local left = redis.call('PTTL', KEYS[1])
-local own = redis.call('HMGET', KEYS[1], '_v', '_t')
-if not own[1] then return {0, left} end
-if own[2] == ARGV[3] then return {ARGV[6], left} end -- a repetition
-if own[2] ~= ARGV[1] and not string.find(ARGV[2], own[2] or '?', 1, true) then return {-1, left} end
-if own[1] ~= ARGV[5] then return {own[1], left, own[2]} end
+local stored = redis.call('HMGET', KEYS[1], '_v', '_t')
+if not stored[1] then return {0, left} end
+if stored[2] == ARGV[3] then return {ARGV[6], left} end -- a retry of a call that succeeded
+-- No hash contains '?', so a session without a secret matches nothing.
+if stored[2] ~= ARGV[1] and not string.find(ARGV[2], stored[2] or '?', 1, true) then return {-1, left} end
+if stored[1] ~= ARGV[5] then return {stored[1], left, stored[2]} end
 local set = 8 + tonumber(ARGV[7])
 -- HSET is the first write, so that a full Redis refuses the script.
 redis.call('HSET', KEYS[1], '_t', ARGV[3], '_v', ARGV[6], unpack(ARGV, set))

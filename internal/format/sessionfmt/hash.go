@@ -18,14 +18,14 @@ import (
 //	_u       42
 //	_o       0 4cbjgjuds2sj cxrd30 user_id
 const (
-	FieldVersion  = "_v" // a random number of the last writer; a hash without it is not a session
+	FieldVersion  = "_v" // a random number that each write replaces; a hash without it is not a session
 	FieldSecret   = "_t" // the SHA-256 of the secret, in base64
-	FieldPrevious = "_p" // the same for the secret before the last Rotate
+	FieldPrevious = "_p" // the hash of the secret before the last Rotate
 	FieldGrace    = "_g" // the time in milliseconds when that secret becomes invalid
 	FieldTimes    = "_c" // see Times
 	FieldUser     = "_u" // the user whose index has the session
 	FieldMark     = "_o" // see Mark
-	FieldRemember = "_r" // present if the cookie outlasts the browser
+	FieldRemember = "_r" // present if the cookie is persistent
 )
 
 // In data format 1, FieldTimes has only the time of creation, in milliseconds, and these fields have
@@ -35,7 +35,8 @@ const (
 	Format1Seen = "_s" // the last use in milliseconds; present once the lifetime bounds the TTL
 )
 
-// IsSession reports whether a hash is a session. An HSET by another program can leave one that is not.
+// IsSession reports whether a hash is a session. An HSET by another program after a logout leaves
+// a hash that is not.
 func IsSession(hash map[string]string) bool { return hash[FieldVersion] != "" }
 
 // IsData reports whether a field of a session belongs to the application.
@@ -50,7 +51,7 @@ func IsFormat1(hash map[string]string) bool {
 // Forever is the lifetime of a session that has none. Redis refuses times that are much longer.
 const Forever = 100 * 365 * 24 * time.Hour
 
-// Times are those of a session, by the clock of Redis. FieldTimes has them as four numbers, which
+// Times are the timestamps and timeouts of a session, by the clock of Redis. FieldTimes holds four numbers, which
 // create.lua and renew.lua write:
 //
 //	1798228911104605 1800000 43200000 1798228911104
@@ -63,7 +64,7 @@ type Times struct {
 	Renewed        time.Time // when the idle timeout last began
 }
 
-// TimesOf returns the times of a session. Format 1 has no idle timeout, and gets format1Idle.
+// TimesOf returns the times of a session. Format 1 stores no idle timeout, so format1Idle is used for it.
 func TimesOf(hash map[string]string, format1Idle time.Duration) Times {
 	created, text, isFormat2 := strings.Cut(hash[FieldTimes], " ")
 	if !isFormat2 && created != "" {
@@ -92,28 +93,29 @@ func format1Times(hash map[string]string, idle time.Duration) Times {
 	return t
 }
 
-// A Mark is written together with the user field, and says what that field meant then:
+// A Mark records which field names the user of a session, and since when. It is written together with
+// that field:
 //
-//	0     4cbjgjuds2sj cxrd30 user_id
-//	Since Checksum     Shape  Tag
+//	0          4cbjgjuds2sj cxrd30 user_id
+//	OwnedSince Checksum     Shape  Tag
 //
-// Other writers change the field without the mark, so a mark counts only while it [Mark.Matches].
+// Some writers change the field and not the mark, so a mark is valid only while [Mark.Matches] reports true.
 type Mark struct {
-	Since    int64  // when the session got its user: microseconds, SinceCreation or SinceNever
-	Checksum uint64 // of the field's text; stored in base 36
-	Shape    string // a short checksum of the field's Go name and type
-	Tag      string // the name of the field in the hash
+	OwnedSince int64  // when the session got its user: microseconds, OwnedSinceCreation or NotOwned
+	Checksum   uint64 // the checksum of the field's text, stored in base 36
+	Shape      string // a short checksum of the field's Go name and type
+	Tag        string // the name of the field in the hash
 }
 
-// Special values of Mark.Since.
+// Special values of Mark.OwnedSince.
 const (
-	SinceCreation = 0  // the session has had its user from the start
-	SinceNever    = -1 // the session is a guest's
+	OwnedSinceCreation = 0  // the session has had its user from the start
+	NotOwned           = -1 // the session is a guest's
 )
 
 // String returns the stored form of m.
 func (m Mark) String() string {
-	return strconv.FormatInt(m.Since, 10) + " " + strconv.FormatUint(m.Checksum, 36) + " " + m.Shape + " " + m.Tag
+	return strconv.FormatInt(m.OwnedSince, 10) + " " + strconv.FormatUint(m.Checksum, 36) + " " + m.Shape + " " + m.Tag
 }
 
 // MarkOf returns the mark of a session, or the zero Mark if it has none.
@@ -122,11 +124,11 @@ func MarkOf(hash map[string]string) Mark {
 	if text == "" {
 		return Mark{}
 	}
-	since, text, _ := strings.Cut(text, " ")
+	ownedSince, text, _ := strings.Cut(text, " ")
 	digits, text, _ := strings.Cut(text, " ")
 	shape, tag, _ := strings.Cut(text, " ")
 	sum, _ := strconv.ParseUint(digits, 36, 64)
-	return Mark{Number(since), sum, shape, tag}
+	return Mark{Number(ownedSince), sum, shape, tag}
 }
 
 // Matches reports whether the user field still has the text for which m was written.
@@ -138,7 +140,7 @@ func (m Mark) Matches(hash map[string]string) bool {
 // not know the application's struct.
 func BelongsTo(hash map[string]string, user string) bool {
 	if m := MarkOf(hash); m.Tag != "" {
-		isGuest := m.Since == SinceNever && m.Matches(hash)
+		isGuest := m.OwnedSince == NotOwned && m.Matches(hash)
 		return !isGuest && hash[m.Tag] == user
 	}
 	if indexed := IndexedUser(hash); indexed != "" {
@@ -181,7 +183,7 @@ func Checksum(text string) uint64 {
 	return h.Sum64()
 }
 
-// Number returns a stored integer, or 0 if text is none.
+// Number returns a stored integer, or 0 if text is not an integer.
 func Number(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n

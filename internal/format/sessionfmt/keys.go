@@ -77,7 +77,7 @@ func RevocationKey(prefix, user string) string {
 	return rediskey.Companion(prefix, "revoked", indexName+user)
 }
 
-// FieldAll is the field of a revocation record that has the cutoff of all sessions without their own.
+// FieldAll is the field of a revocation record that holds the default cutoff.
 const FieldAll = "all"
 
 // A Kind says what a key is for.
@@ -88,10 +88,10 @@ const (
 	Foreign      Kind = iota // not a key of package session
 	Session                  // one session
 	UserRecord               // an index or a revocation record
-	Format1Index             // or a key of the application with such a name
+	Format1Index             // an index of format 1, or an application's key with such a name
 )
 
-// KindOf judges a key by its name. It also recognizes the keys of Stores whose prefixes begin with
+// KindOf classifies a key by its name. It also recognizes the keys of Stores whose prefixes begin with
 // prefix, such as "session:visitor:".
 func KindOf(key, prefix string) Kind {
 	name, ok := strings.CutPrefix(key, prefix)
