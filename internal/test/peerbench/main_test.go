@@ -39,7 +39,8 @@ func TestReport(t *testing.T) {
 	}, &out, io.Discard))
 	picture, err := os.ReadFile(chart)
 	require.NoError(t, err)
-	require.Equal(t, 2*5+1+1, strings.Count(string(picture), `class="ours"`), "five calls twice, HTTP and hand-over")
+	require.Equal(t, 2*6+1+1, strings.Count(string(picture), `class="ours"`), "six calls twice, HTTP and hand-over")
+	require.Equal(t, 2*6+1, strings.Count(string(picture), `class="default"`), "each of these calls without ContextTimeoutEnabled")
 	report := out.String()
 	require.NotContains(t, report, "NaN")
 	for _, title := range []string{
@@ -49,7 +50,7 @@ func TestReport(t *testing.T) {
 		"### ratelimit/window: deny, one hot key over its limit, c=2", "### ratelimit/window of a second: allow, one hot key, c=1",
 		"### session/request: load 3 fields, change 1, save, renew TTL, c=1", "### session/read-only request: load 3 fields, c=2",
 		"### ranking/set a score, return rank and total, 100 members, c=1", "### ranking/top 10, 100 members, c=2",
-		"### ratelimit/memory", "### http/saturated",
+		"### ratelimit/window with many keys: allow, 200 keys, c=2", "### ratelimit/memory", "### http/saturated",
 		"## summary", "### 1 goroutine", "### 2 goroutines", "### Lock hand-over",
 	} {
 		require.Contains(t, report, "\n"+title)

@@ -20,7 +20,7 @@ type group struct {
 	bars  []bar
 }
 
-// A bar is a speed relative to the reference. It is left out if it is 0.
+// A bar is a speed relative to the reference, and its text begins with that ratio. A bar of 0 is left out.
 type bar struct {
 	class, text string
 	ratio       float64
@@ -29,7 +29,7 @@ type bar struct {
 const (
 	chartWidth = 760
 	chartLeft  = 170 // of the bars
-	longestBar = 370
+	longestBar = 340
 	barHeight  = 15 // with its gap
 )
 
@@ -40,9 +40,9 @@ func (p *Report) throughputPanel(workers int) panel {
 		if !c.charted {
 			continue
 		}
-		bars := []bar{of("ours", Ours, c.plain)}
+		bars := []bar{of("ours", Ours, c.plain), of("default", "without ContextTimeoutEnabled", c.newClient)}
 		if workers > 1 {
-			bars = append(bars, of("batch", Ours+WithBatch, c.batched))
+			bars = append(bars, of("batch", "with Batch", c.batched), of("peer", "by hand, auto-pipelined", c.pipelined))
 		}
 		if len(c.peers) > 0 {
 			bars = append(bars, of("peer", library(c.peers[0].name), c.peers[0]))
@@ -65,7 +65,7 @@ func (p *Report) handoffPanel() panel {
 			class = "ours"
 		}
 		drawn[name] = true
-		g.bars = append(g.bars, bar{class, fmt.Sprintf("%.2f ms %s", h.p50, name), 1 / h.vsFloor})
+		g.bars = append(g.bars, bar{class, fmt.Sprintf("%.2f %s", 1/h.vsFloor, h.name), 1 / h.vsFloor})
 	}
 	return panel{"Lock hand-over: median speed relative to BLPOP (dashed)", []group{g}}
 }
@@ -111,10 +111,10 @@ func (p *Report) Chart() []byte {
 <title>Speed relative to hand-written go-redis; a longer bar is faster</title>
 <style>
 text { fill: #24292f } .small { font-size: 12px } .back { fill: #fff } .one { stroke: #57606a; stroke-dasharray: 4 3 }
-.ours { fill: #0969da } .batch { fill: #1a7f37 } .peer { fill: #c4cbd3 }
+.ours { fill: #0969da } .default { fill: #80b6f4 } .batch { fill: #1a7f37 } .peer { fill: #c4cbd3 }
 @media (prefers-color-scheme: dark) {
   text { fill: #e6edf3 } .back { fill: #0d1117 } .one { stroke: #9198a1 }
-  .ours { fill: #4493f8 } .batch { fill: #3fb950 } .peer { fill: #59636e }
+  .ours { fill: #4493f8 } .default { fill: #27548f } .batch { fill: #3fb950 } .peer { fill: #59636e }
 }
 </style>
 <rect class="back" width="%[1]d" height="%[2]d"/>

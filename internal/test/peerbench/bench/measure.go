@@ -16,7 +16,7 @@ type Options struct {
 	Ops       int           // operations per contender and round, at least minShare per goroutine
 	Workers   []int         // numbers of goroutines
 	Rounds    int           // interleaved rounds, each in a random order
-	Time      time.Duration // after which a table begins no further round; 0 for no limit
+	Time      time.Duration // after which a table of up to ten contenders begins no further round; 0 for no limit
 	Handoff   time.Duration // length of one lock/handoff round of one contender
 	Processes bool          // lock/handoff also with one process per waiter
 	Keys      int           // keys of limiters
@@ -110,7 +110,7 @@ func (r *Run) closedLoop(workers int, works []work) ([]row, error) {
 	}
 
 	samples := make([][]sample, len(works))
-	began := time.Now()
+	began, budget := time.Now(), r.Time*time.Duration(max(len(works), 10))/10 // A large table needs as many rounds as a small one.
 	for range r.Rounds {
 		for _, i := range rand.Perm(len(works)) {
 			s, err := r.chunk(works[i], workers, r.Ops)
@@ -119,7 +119,7 @@ func (r *Run) closedLoop(workers int, works []work) ([]row, error) {
 			}
 			samples[i] = append(samples[i], s)
 		}
-		if r.Time > 0 && time.Since(began) > r.Time {
+		if budget > 0 && time.Since(began) > budget {
 			break
 		}
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -26,22 +28,36 @@ func (r *Run) rateLimit() error {
 		period time.Duration
 	}{{"ratelimit/window", Windows, longPeriod}, {"ratelimit/bucket", Buckets, time.Minute}} {
 		for _, c := range r.Workers {
-			for _, keys := range []int{r.Keys, 1} {
-				if err := r.limiterAllow(kind.title, kind.family, c, keys, kind.period); err != nil {
-					return err
-				}
+			if err := r.limiterAllow(kind.title, kind.family, c, r.Keys, kind.period); err != nil {
+				return err
 			}
-			if err := r.limiterDenied(kind.title, kind.family, c); err != nil {
+			connected := without(kind.family, func(name string) bool { return strings.HasSuffix(name, WithNewClient) })
+			if err := r.limiterAllow(kind.title, connected, c, 1, kind.period); err != nil {
+				return err
+			}
+			if err := r.limiterDenied(kind.title, connected, c); err != nil {
 				return err
 			}
 		}
 	}
+
+	// A fixed window runs a script instead of INCRBY for a new counter, and for a key that the process
+	// does not remember. These tables have many of each.
+	fixed := without(Windows, func(name string) bool { return ours(name) && !strings.HasPrefix(name, Ours+" FixedWindow") })
 	for _, c := range r.Workers {
-		if err := r.limiterAllow("ratelimit/window of a second", Windows, c, 1, time.Second); err != nil {
+		if err := r.limiterAllow("ratelimit/window of a second", fixed, c, 1, time.Second); err != nil {
+			return err
+		}
+		if err := r.limiterAllow("ratelimit/window with many keys", fixed, c, 10*r.Keys, longPeriod); err != nil {
 			return err
 		}
 	}
 	return r.limiterMemory()
+}
+
+// without returns a family without the contenders whose names match.
+func without(family limiters, match func(name string) bool) limiters {
+	return slices.DeleteFunc(slices.Clone(family), func(c Contender[LimiterConfig, Limiter]) bool { return match(c.Name) })
 }
 
 func clientKeys(n int) []string {
@@ -69,8 +85,9 @@ func (r *Run) limiterAllow(title string, family limiters, workers, nkeys int, pe
 			return work{}, err
 		}
 		return work{
-			op: func(ctx context.Context, g, i int) error {
-				ok, err := l.Allow(ctx, keys[(g*104_729+i*7_919)%nkeys])
+			op: func(ctx context.Context, _, _ int) error {
+				// A key derived from the operation's number would repeat in each round, so few keys would be active.
+				ok, err := l.Allow(ctx, keys[rand.IntN(nkeys)])
 				if err == nil && !ok {
 					err = errDenied
 				}
@@ -122,7 +139,7 @@ func (r *Run) limiterMemory() error {
 	r.Progress(title)
 	var lines [][]string
 	for _, c := range field(r, slices.Concat(Windows, Buckets)) {
-		if c.Merges {
+		if c.Merges || strings.HasSuffix(c.Name, WithNewClient) {
 			continue
 		}
 		bytes, err := r.bytesPerKey(c)

@@ -34,6 +34,13 @@ const Ours = "redispatterns"
 // WithBatch is the suffix of those that use redispatterns.Batch.
 const WithBatch = ", Batch"
 
+// WithNewClient is the suffix of those whose client comes from redis.NewClient and so lacks
+// ContextTimeoutEnabled.
+const WithNewClient = ", NewClient"
+
+// PipelinedScript names the reference for calls of Windows that run a script.
+const PipelinedScript = "by hand: a script, auto-pipelined"
+
 func (c Contender[C, T]) about() about {
 	return about{name: c.Name, note: c.Note, ref: c.Ref, merges: c.Merges}
 }

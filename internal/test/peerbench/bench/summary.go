@@ -25,28 +25,34 @@ type handoffResult struct {
 type headline struct {
 	title, table, contender string
 	charted                 bool
+	scripted                bool // The call runs a script, so Batch is compared with PipelinedScript and not with INCR.
 }
 
 var headlines = []headline{
-	{"lock and release", "lock/uncontended", Ours, true},
-	{"fixed window", "ratelimit/window: allow", Ours + " FixedWindow", true},
-	{"fixed window of a second", "ratelimit/window of a second: allow", Ours + " FixedWindow", false},
-	{"anchored window", "ratelimit/window: allow", Ours + " AnchoredWindow", false},
-	{"token bucket", "ratelimit/bucket: allow", Ours + " TokenBucket", true},
-	{"session load", "session/read-only", Ours, true},
-	{"session load and save", "session/request", Ours, false},
-	{"board increment", "ranking/add", Ours, true},
-	{"board set", "ranking/set", Ours, false},
-	{"board rank", "ranking/rank", Ours, false},
-	{"board top 10", "ranking/top", Ours, false},
-	{"request to net/http", "http/saturated", Ours, true},
+	{title: "HTTP request", table: "http/saturated", contender: Ours, charted: true},
+	{title: "lock and release", table: "lock/uncontended", contender: Ours, charted: true},
+	{title: "fixed window", table: "ratelimit/window: allow", contender: Ours + " FixedWindow", charted: true},
+	{title: "fixed window of a second", table: "ratelimit/window of a second: allow", contender: Ours + " FixedWindow"},
+	{title: "fixed window, many keys", table: "ratelimit/window with many keys", contender: Ours + " FixedWindow", scripted: true},
+	{title: "anchored window", table: "ratelimit/window: allow", contender: Ours + " AnchoredWindow", scripted: true},
+	{title: "sliding window", table: "ratelimit/window: allow", contender: Ours + " SlidingWindow", charted: true, scripted: true},
+	{title: "sliding counter", table: "ratelimit/window: allow", contender: Ours + " SlidingCounter", scripted: true},
+	{title: "token bucket", table: "ratelimit/bucket: allow", contender: Ours + " TokenBucket", charted: true},
+	{title: "two rules", table: "ratelimit/bucket: allow", contender: Ours + " Rules"},
+	{title: "session load", table: "session/read-only", contender: Ours, charted: true},
+	{title: "session load and save", table: "session/request", contender: Ours},
+	{title: "board increment", table: "ranking/add", contender: Ours, charted: true},
+	{title: "board set", table: "ranking/set", contender: Ours},
+	{title: "board rank", table: "ranking/rank", contender: Ours},
+	{title: "board top 10", table: "ranking/top", contender: Ours},
 }
 
 // A comparison has the rows for a headline. Those that were not measured are zero.
 type comparison struct {
 	headline
-	hand, limit, plain, batched row
-	peers                       []row // the best variant of each library, fastest first
+	hand, pipelined           row   // written by hand, without and with go-redis's auto-pipelining
+	plain, newClient, batched row   // this library
+	peers                     []row // the best variant of each library, fastest first
 }
 
 // levels returns the numbers of goroutines that were measured.
@@ -77,8 +83,10 @@ func compare(h headline, rows []row) comparison {
 			c.plain = r
 		case r.name == h.contender+WithBatch:
 			c.batched = r
-		case r.ref && r.merges:
-			c.limit = r
+		case r.name == h.contender+WithNewClient:
+			c.newClient = r
+		case r.ref && r.merges && (r.name == PipelinedScript) == h.scripted:
+			c.pipelined = r
 		case r.ref || ours(r.name):
 		case !slices.ContainsFunc(c.peers, func(peer row) bool { return library(peer.name) == library(r.name) }):
 			c.peers = append(c.peers, r)
@@ -132,11 +140,13 @@ func (p *Report) throughput(all []comparison) {
 			peers = append(peers, fmt.Sprintf("%s %.2f", library(peer.name), peer.ratio))
 		}
 		lines = append(lines, []string{
-			c.title, fmt.Sprintf("%.0f", c.hand.med.rate), orDash("%.2f", c.plain.ratio), orDash("%.2f", c.batched.ratio),
-			orDash("%.2f", c.limit.ratio), cmp.Or(strings.Join(peers, ", "), "-"),
+			c.title, fmt.Sprintf("%.0f", c.hand.med.rate), orDash("%.2f", c.plain.ratio), orDash("%.2f", c.newClient.ratio),
+			orDash("%.1f", c.batched.ratio), orDash("%.1f", c.pipelined.ratio), cmp.Or(strings.Join(peers, ", "), "-"),
 		})
 	}
-	p.Table([]string{"Throughput", "by hand, calls/s", Ours, "with Batch", "by hand, auto-pipelined", "other libraries"}, lines)
+	p.Table([]string{
+		"Throughput", "by hand, calls/s", Ours, "without ContextTimeoutEnabled", "with Batch", "by hand, auto-pipelined", "other libraries",
+	}, lines)
 }
 
 func (p *Report) costs(all []comparison) {

@@ -45,6 +45,19 @@ var (
 	deferring = opening(func(db *redis.Client) (redis.UniversalClient, error) { return db.AsyncAutoPipeline() })
 )
 
+// newClient opens the client that an existing program is likely to have: go-redis's defaults, except for
+// the size of the pool and what configure sets.
+func newClient(configure ...func(*redis.Options)) connect {
+	return func(c bench.Conn) (redis.UniversalClient, func() error, error) {
+		opts := &redis.Options{Addr: c.Addr, Username: c.Username, Password: c.Password, DB: c.DB, PoolSize: c.Size}
+		for _, set := range configure {
+			set(opts)
+		}
+		db := redis.NewClient(opts)
+		return db, db.Close, nil
+	}
+}
+
 func opening(adapt func(*redis.Client) (redis.UniversalClient, error)) connect {
 	return func(c bench.Conn) (redis.UniversalClient, func() error, error) {
 		db, err := client(c)

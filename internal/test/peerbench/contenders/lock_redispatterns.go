@@ -3,6 +3,8 @@ package contenders
 import (
 	"context"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redispatterns/redispatterns/internal/test/peerbench/bench"
 	"github.com/redispatterns/redispatterns/lock"
 )
@@ -14,6 +16,13 @@ func init() {
 		{Name: bench.Ours + bench.WithBatch, Note: note, Merges: true, New: newLock(batching)},
 	}
 	bench.Register(&bench.UncontendedLocks, all...)
+	bench.Register(&bench.UncontendedLocks, []bench.Contender[bench.LockConfig, bench.Locker]{
+		{Name: bench.Ours + bench.WithNewClient, Note: note, New: newLock(newClient())},
+		{
+			Name: bench.Ours + bench.WithNewClient + " with ContextTimeoutEnabled", Note: "shows that this one option makes the difference",
+			New: newLock(newClient(func(o *redis.Options) { o.ContextTimeoutEnabled = true })),
+		},
+	}...)
 	bench.Register(&bench.HandoffLocks, all...)
 	bench.Register(&bench.HandoffLocks, bench.Contender[bench.LockConfig, bench.Locker]{
 		Name: bench.Ours + ", semaphore", Note: "of one permit", New: newSemaphore,

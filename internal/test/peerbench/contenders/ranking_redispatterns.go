@@ -17,6 +17,9 @@ func init() {
 		Name: bench.Ours + bench.WithBatch, Merges: true,
 		New: newBoard(batching, nil),
 	}, bench.Contender[bench.BoardConfig, bench.Board]{
+		Name: bench.Ours + bench.WithNewClient,
+		New:  newBoard(newClient(), nil),
+	}, bench.Contender[bench.BoardConfig, bench.Board]{
 		Name: bench.Ours + " Competition", Note: "equal scores share a rank, which by hand takes ZCOUNT",
 		New: newBoard(plain, &ranking.Options{Ties: ranking.Competition}),
 	})

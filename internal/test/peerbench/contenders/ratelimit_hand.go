@@ -18,6 +18,10 @@ func init() {
 		Name: "by hand, auto-pipelined", Ref: true, Merges: true,
 		Note: "the same on go-redis' AutoPipeliner",
 		New:  newHandLimiter(merging),
+	}, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+		Name: bench.PipelinedScript, Ref: true, Merges: true,
+		Note: "the GCRA script, which like most limiters' scripts runs TIME, GET and SET",
+		New:  newHandBucket(merging),
 	})
 }
 

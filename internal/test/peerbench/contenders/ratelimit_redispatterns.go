@@ -19,12 +19,15 @@ func init() {
 		{"SlidingCounter", "two windows, the one before weighted", ratelimit.NewSlidingCounter, &bench.Windows},
 		{"TokenBucket", "GCRA by the server's clock", ratelimit.NewTokenBucket, &bench.Buckets},
 		{"SlidingWindow", "an exact log in a sorted set: it keeps every request of the window", ratelimit.NewSlidingWindow, &bench.Windows},
+		{"Rules", "a token bucket and a sliding counter in one call", twoRules, &bench.Buckets},
 	} {
 		name := bench.Ours + " " + algorithm.name
 		bench.Register(algorithm.family, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 			Name: name, Note: algorithm.note, New: algorithm.make.on(algorithm.name, plain, nil),
 		}, bench.Contender[bench.LimiterConfig, bench.Limiter]{
 			Name: name + bench.WithBatch, Merges: true, New: algorithm.make.on(algorithm.name, batching, nil),
+		}, bench.Contender[bench.LimiterConfig, bench.Limiter]{
+			Name: name + bench.WithNewClient, New: algorithm.make.on(algorithm.name, newClient(), nil),
 		})
 	}
 	fixed := newLimiter(ratelimit.NewFixedWindow)
@@ -33,6 +36,14 @@ func init() {
 		Note: "this process remembers whom it denied, for a second at most",
 		New:  fixed.on("FixedWindow", plain, &ratelimit.Options{DenyCache: 10_000}),
 	})
+}
+
+// twoRules enforces one limit by two algorithms.
+func twoRules(db redispatterns.Client, name string, limit ratelimit.Limit, opts *ratelimit.Options) (*ratelimit.Limiter, error) {
+	return ratelimit.NewRules(db, name, []ratelimit.Rule{
+		{Name: "burst", Limit: limit, Algorithm: ratelimit.TokenBucket},
+		{Name: "quota", Limit: limit, Algorithm: ratelimit.SlidingCounter},
+	}, opts)
 }
 
 type newLimiter func(redispatterns.Client, string, ratelimit.Limit, *ratelimit.Options) (*ratelimit.Limiter, error)

@@ -14,6 +14,7 @@ func init() {
 		{Name: "by hand, auto-pipelined", Ref: true, Merges: true, New: newService(newHandLimiter(merging), newHandSessions(deferring))},
 		{Name: bench.Ours, New: newService(fixed.on("http", plain, nil), newSessions(plain))},
 		{Name: bench.Ours + bench.WithBatch, Merges: true, New: newService(fixed.on("http", batching, nil), newSessions(batching))},
+		{Name: bench.Ours + bench.WithNewClient, New: newService(fixed.on("http", newClient(), nil), newSessions(newClient()))},
 		{Name: "ulule/limiter + scs", New: newService(newUlule, newSCS(false))},
 	}...)
 }

@@ -20,12 +20,16 @@ func init() {
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours + bench.WithBatch, Note: store, Merges: true, New: newSessions(batching),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
+		Name: bench.Ours + bench.WithNewClient, Note: store, New: newSessions(newClient()),
+	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours + " Manager", Note: manager, New: newManaged(plain),
 	})
 	bench.Register(&bench.SessionReads, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours, Note: store + idle, New: newSessions(plain),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours + bench.WithBatch, Note: store + idle, Merges: true, New: newSessions(batching),
+	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
+		Name: bench.Ours + bench.WithNewClient, Note: store + idle, New: newSessions(newClient()),
 	}, bench.Contender[bench.SessionConfig, bench.SessionStore]{
 		Name: bench.Ours + " Manager", Note: manager + idle, New: newManaged(plain),
 	})

@@ -1,5 +1,5 @@
 // Command hotkeys measures ratelimit.Options.Prefetch on a redis-server of its own, and prints a
-// Markdown table. It takes about 80 seconds.
+// Markdown table. It takes about three minutes.
 //
 // Each figure compares limiters that ran in turns, or that got the same calls at the same time. So it
 // depends little on the machine, but it needs a quiet one.
@@ -29,7 +29,7 @@ const prefetch = 100 * time.Millisecond
 func main() {
 	logging.Disable()
 	var b benchmark
-	flag.IntVar(&b.rounds, "rounds", 7, "interleaved rounds of the rows on throughput")
+	flag.IntVar(&b.rounds, "rounds", 31, "interleaved rounds of the rows on throughput")
 	flag.DurationVar(&b.turn, "turn", 200*time.Millisecond, "time of one contender in a round")
 	flag.IntVar(&b.rate, "rate", 10_000, "calls a second of all processes together, in the other rows")
 	flag.IntVar(&b.seconds, "seconds", 3, "how long these calls arrive, for each algorithm, load and number of processes")
@@ -60,8 +60,8 @@ func (b *benchmark) run(ctx context.Context, out io.Writer) error {
 	defer server.Stop()
 	b.addr = server.Addr
 
-	var hot, commands, allowed, cold []string
-	peers, speeds, err := b.throughput(ctx)
+	var batched, prefetched, commands, allowed, cold, coldGain []string
+	speeds, err := b.throughput(ctx)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,8 @@ func (b *benchmark) run(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		hot, cold = append(hot, fmt.Sprintf("%.1f", speeds[i].hot)), append(cold, fmt.Sprintf("%.2f", speeds[i].cold))
+		batched, prefetched = append(batched, speeds.hot[i].without.rate()), append(prefetched, speeds.hot[i].with.rate())
+		cold, coldGain = append(cold, speeds.cold[i].with.rate()), append(coldGain, speeds.cold[i].gain())
 		commands, allowed = append(commands, span(under)), append(allowed, span(over))
 	}
 
@@ -84,14 +85,16 @@ func (b *benchmark) run(ctx context.Context, out io.Writer) error {
 	}
 	row(fmt.Sprint("Prefetch ", prefetch), names)
 	fmt.Fprintln(out, "|---|"+strings.Repeat("---:|", len(names)))
-	row(fmt.Sprintf("one hot key, calls/s relative to `Batch` alone (redis_rate %.2f of the bucket, ulule/limiter %.2f of the fixed window)",
-		peers.redisRate, peers.ulule), hot)
+	row("one hot key, calls/s with `Batch` alone", batched)
+	row("one hot key, calls/s with `Prefetch` too", prefetched)
+	row("cold keys, calls/s with both", cold)
+	row("cold keys, relative to `Batch` alone (quartiles)", coldGain)
 	row("Redis commands per call under the limit, 1 to 50 processes", commands)
 	row("events allowed relative to the exact limiter, at twice the limit", allowed)
-	row("cold keys, calls/s relative to no Prefetch", cold)
+	fmt.Fprintf(out, "\nOn the hot key, redis_rate makes %s calls/s and ulule/limiter %s.\n", speeds.redisRate.rate(), speeds.ulule.rate())
 	return nil
 }
 
 func span(values []float64) string {
-	return fmt.Sprintf("%.3f to %.3f", slices.Min(values), slices.Max(values))
+	return fmt.Sprintf("%.2f to %.2f", slices.Min(values), slices.Max(values))
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -29,15 +31,17 @@ type contender struct {
 	rates []float64
 }
 
-// A speedup has the throughput of an algorithm with Prefetch relative to that without.
-type speedup struct{ hot, cold float64 }
+// A pair is one algorithm on the same keys, without and with Prefetch.
+type pair struct{ without, with *contender }
 
-// peerSpeeds has the throughput of other libraries on a hot key, relative to the same algorithm with
-// Batch alone.
-type peerSpeeds struct{ redisRate, ulule float64 }
+// speeds has the contenders after all rounds. The pairs are in the order of algorithms.
+type speeds struct {
+	hot, cold        []pair
+	redisRate, ulule *contender // on the hot key
+}
 
-// throughput lets all contenders take turns, and returns a speedup for each algorithm.
-func (b *benchmark) throughput(ctx context.Context) (peerSpeeds, []speedup, error) {
+// throughput lets all contenders take turns.
+func (b *benchmark) throughput(ctx context.Context) (speeds, error) {
 	hot, cold := []string{"hot"}, make([]string, coldKeys)
 	for i := range cold {
 		cold[i] = strconv.Itoa(i)
@@ -46,7 +50,7 @@ func (b *benchmark) throughput(ctx context.Context) (peerSpeeds, []speedup, erro
 	defer plain.Close()
 	store, err := ululeredis.NewStore(plain)
 	if err != nil {
-		return peerSpeeds{}, nil, err
+		return speeds{}, err
 	}
 	buckets, windows := redis_rate.NewLimiter(plain), limiter.New(store, limiter.Rate{Limit: perMinute, Period: time.Minute})
 	redisRate := &contender{keys: hot, allow: func(ctx context.Context, key string) (bool, error) {
@@ -58,34 +62,30 @@ func (b *benchmark) throughput(ctx context.Context) (peerSpeeds, []speedup, erro
 		return !r.Reached, err
 	}}
 
-	all := []*contender{redisRate, ulule}
-	pairs := make([]struct{ hot, cold [2]*contender }, len(algorithms)) // without Prefetch, and with it
-	for i, a := range algorithms {
-		for j, hold := range []time.Duration{0, prefetch} {
+	result, all := speeds{redisRate: redisRate, ulule: ulule}, []*contender{redisRate, ulule}
+	for _, a := range algorithms {
+		var onHot, onCold []*contender
+		for _, hold := range []time.Duration{0, prefetch} {
 			f, err := b.newFleet(a, 1, ratelimit.PerMinute(perMinute), ratelimit.Options{Prefetch: hold})
 			if err != nil {
-				return peerSpeeds{}, nil, err
+				return speeds{}, err
 			}
 			defer f.Close()
-			pairs[i].hot[j], pairs[i].cold[j] = &contender{allow: f.allow, keys: hot}, &contender{allow: f.allow, keys: cold}
+			onHot, onCold = append(onHot, &contender{allow: f.allow, keys: hot}), append(onCold, &contender{allow: f.allow, keys: cold})
 		}
-		all = slices.Concat(all, pairs[i].hot[:], pairs[i].cold[:])
+		result.hot, result.cold = append(result.hot, pair{onHot[0], onHot[1]}), append(result.cold, pair{onCold[0], onCold[1]})
+		all = slices.Concat(all, onHot, onCold)
 	}
 	defer settle()
 	for range b.rounds {
 		for _, c := range all {
 			if err := c.run(ctx, b.turn); err != nil {
-				return peerSpeeds{}, nil, err
+				return speeds{}, err
 			}
 		}
 		slices.Reverse(all) // Nobody always follows the same contender.
 	}
-
-	var speedups []speedup
-	for _, p := range pairs {
-		speedups = append(speedups, speedup{p.hot[1].relativeTo(p.hot[0]), p.cold[1].relativeTo(p.cold[0])})
-	}
-	return peerSpeeds{redisRate.relativeTo(pairs[tokenBucket].hot[0]), ulule.relativeTo(pairs[fixedWindow].hot[0])}, speedups, nil
+	return result, nil
 }
 
 // run calls the limiter from all goroutines for one turn. Each has a context that can be canceled.
@@ -121,12 +121,20 @@ func (c *contender) run(ctx context.Context, turn time.Duration) error {
 	return nil
 }
 
-// relativeTo returns the median over the rounds of the ratio of two throughputs.
-func (c *contender) relativeTo(reference *contender) float64 {
-	ratios := make([]float64, len(c.rates))
-	for i, rate := range c.rates {
-		ratios[i] = rate / reference.rates[i]
+// rate formats the median of the calls a second, with two significant digits.
+func (c *contender) rate() string {
+	median := slices.Sorted(slices.Values(c.rates))[len(c.rates)/2]
+	unit := math.Pow(10, math.Floor(math.Log10(median))-1)
+	return fmt.Sprintf("%.0f", math.Round(median/unit)*unit)
+}
+
+// gain formats the throughput with Prefetch relative to that without: the median over the rounds, and
+// the quartiles, which show the noise.
+func (p pair) gain() string {
+	ratios := make([]float64, len(p.with.rates))
+	for i, rate := range p.with.rates {
+		ratios[i] = rate / p.without.rates[i]
 	}
 	slices.Sort(ratios)
-	return ratios[len(ratios)/2]
+	return fmt.Sprintf("%.2f (%.2f to %.2f)", ratios[len(ratios)/2], ratios[len(ratios)/4], ratios[len(ratios)*3/4])
 }
