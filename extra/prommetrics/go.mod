@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redispatterns/redispatterns v0.0.0-20261225200233-77c85e6412ec
+	github.com/redispatterns/redispatterns v0.0.0-20261225221236-358633a5d575
 	github.com/stretchr/testify v1.12.1
 )
 
@@ -25,5 +25,5 @@ require (
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 
-// Users of this module ignore the replacement, so the version above must be a commit on main.
+// Users of this module ignore the replacement, so the version above must be a release.
 replace github.com/redispatterns/redispatterns => ../..
