@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,9 +14,10 @@ import (
 )
 
 var (
-	listedCommand = regexp.MustCompile(`(?m)^  ([a-z]+) `)
+	// A command has one word or two. Its arguments are in capitals, and its summary follows a gap.
+	listedCommand = regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)?) `)
 	// A flag that takes a value is listed with a name for the value.
-	listedFlag = regexp.MustCompile(`(?m)^  (-[a-z-]+)( \S+)?$`)
+	listedFlag = regexp.MustCompile(`(?m)^  (-[a-z-]+)( \S+)?(?:$|\t)`)
 )
 
 // Scripts call the command, so its subcommands and flags are API. A flag that is followed by -h is
@@ -38,18 +40,20 @@ func TestCommandKeepsItsFlags(t *testing.T) {
 
 	var checked []string
 	for _, listed := range listedCommand.FindAllStringSubmatch(help(old), -1) {
-		command := listed[1]
-		usage := help(current, command)
-		for _, flag := range listedFlag.FindAllStringSubmatch(help(old, command), -1) {
+		command := strings.Fields(listed[1])
+		usage := help(current, command...)
+		for _, flag := range listedFlag.FindAllStringSubmatch(help(old, command...), -1) {
 			arg := flag[1]
 			if flag[2] != "" {
-				arg += "=value"
+				arg += "=1"
 			}
-			assert.Equal(t, usage, help(current, command, arg), "%s %s", command, arg)
-			checked = append(checked, command+" "+arg)
+			assert.Equal(t, usage, help(current, append(command, arg)...), "%s %s", command, arg)
+			checked = append(checked, listed[1]+" "+arg)
 		}
-		_, err := run(current, command, "-planted", "-h")
+		_, err := run(current, append(command, "-planted", "-h")...)
 		require.Error(t, err, "the test would not notice a missing flag")
 	}
-	require.Subset(t, checked, []string{"check -url=value", "upgrade -apply", "upgrade -boards=value"}, "the help was not understood")
+	require.Subset(t, checked, []string{
+		"check -url=1", "upgrade -apply", "upgrade -boards=1", "usage -namespace=1", "sessions end -all", "boards top -n=1",
+	}, "the help was not understood")
 }

@@ -42,12 +42,15 @@ var (
 			"ranking:~hourly:*", "ranking:~daily:*", "ranking:~weekly:*", "ranking:~monthly:*", "ranking:~shard:*",
 			"lock:~holders:*", "lock:~fence:*", "lock:~once:*",
 		}},
-		{version: "0.3", keys: []string{
+		{version: "0.3", tags: "release03", keys: []string{
 			"session:~revoked:*", "shop:ratelimit:*", "ratelimit:*@31T090000*", "ratelimit:*:~bucket*", "ratelimit:*:~counter*",
 			"ratelimit:*:~log*", "ratelimit:*:~rules*", "ratelimit:*:~reserved:*", "ratelimit:*:~block:*",
 			"ranking:~epoch:*", "ranking:~dailyepoch:*", "ranking:~once:*:stamp", "ranking:~windows:*", "ranking:~staged:*",
 			"ranking:~version:*", "ranking:~shards:*", "ranking:~weekly:*:????-??-??", "ranking:~scores:{plain:*",
 			"lock:~label:*", "lock:~result:*", "~fence:{plain:*", "~fence::*", "~holders:*",
+		}},
+		{version: "0.4", keys: []string{
+			"session:remembered:*", "ratelimit:*:~anchored*", "ratelimit:prefetched*", "ranking:~removals:*", "lock:~once:imports:running*",
 		}},
 	}
 	lastRelease = releases[len(releases)-1]
@@ -129,7 +132,7 @@ func (r release) addUsers(t *testing.T, admin *redis.Client, cluster bool) {
 		words := strings.Fields(line)
 		rules[words[0]] = words[1:]
 	}
-	for _, user := range []string{"sessions", "limits", "boards", "locks"} {
+	for _, user := range []string{"sessions", "limits", "boards", "locks", "operator"} {
 		granted := append([]string{"on", ">" + user}, rules[user]...)
 		if cluster {
 			granted = append(granted, rules["cluster"]...)

@@ -18,7 +18,7 @@ type row struct {
 
 // mainRows have a budget. Their cost must depend neither on the time of day nor on how long a call takes.
 var mainRows = []string{
-	"fixed: allowed", "fixed: denied", "log: allowed",
+	"fixed: allowed", "fixed: denied", "log: allowed", "anchored: allowed",
 	"counter: allowed", "counter: first call of a window",
 	"bucket: allowed", "bucket: denied", "bucket: Wait, not limited", "bucket: allowed, Burst above Events",
 	"rules: allowed",
@@ -34,7 +34,7 @@ func (r row) isMain() bool { return slices.Contains(mainRows, r.name) }
 // charged to the next.
 var closers []io.Closer
 
-// unreleasedRows are set by unreleased.go, if that file is there.
+// unreleasedRows do not build with the last release. A file named unreleased.go sets them, if there are any.
 var unreleasedRows []row
 
 func rows() []row {

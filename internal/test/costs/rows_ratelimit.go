@@ -40,6 +40,7 @@ func limiterRows() []row {
 			blockRow("fixed: BlockFor, allowed", ratelimit.NewFixedWindow, 1000),
 			blockRow("fixed: BlockFor, blocked", ratelimit.NewFixedWindow, 1),
 		},
+		algorithmRows("anchored", ratelimit.NewAnchoredWindow),
 		algorithmRows("log", ratelimit.NewSlidingWindow),
 		[]row{{"log: allowed, an entry leaves", prepareOldEntries}},
 		algorithmRows("counter", ratelimit.NewSlidingCounter),

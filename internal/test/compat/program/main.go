@@ -3,8 +3,9 @@
 // continues it, and prints what it saw. The output has no times and no random values, so it is the
 // same whichever version runs a step.
 //
-// The files named *_03.go use what release 0.3 added, and the build tag release02 leaves them out.
-// The other files must not use a name that is newer than 0.2.
+// The files named *_03.go and *_04.go use what releases 0.3 and 0.4 added. The build tags release02 and
+// release03 leave out what those releases cannot compile. The other files must not use a name that is
+// newer than 0.2.
 package main
 
 import (
