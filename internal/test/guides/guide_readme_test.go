@@ -3,17 +3,58 @@ package guides_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 	"github.com/redispatterns/redispatterns/memredis"
 	"github.com/redispatterns/redispatterns/ranking"
+	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
 // The Go blocks of README.md.
+
+func limitAPI(t *testing.T, redisURL string, mux *http.ServeMux, api http.Handler) error {
+	ctx := t.Context()
+	rdb, err := redispatterns.Connect(ctx, redisURL) // one server, Sentinel or Cluster
+	if err != nil {
+		return err
+	}
+	limiter, err := ratelimit.NewTokenBucket(rdb, "api", ratelimit.PerHour(100), nil)
+	if err != nil {
+		return err
+	}
+	limited := limiter.Middleware(ratelimit.ClientIP(), nil)
+	mux.Handle("/api/", limited(api)) // above the limit: 429 with Retry-After
+	t.Cleanup(func() { _ = rdb.Close() })
+	return nil
+}
+
+func TestLimitAPI(t *testing.T) {
+	mux, api := http.NewServeMux(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	require.NoError(t, limitAPI(t, redistest.Mini(t).Mini.Addr(), mux, api))
+	allowed := 0
+	var response *httptest.ResponseRecorder
+	for range 110 { // with room for calls that time out on a busy machine
+		response = httptest.NewRecorder()
+		mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/api/orders", nil))
+		if response.Code == http.StatusTooManyRequests {
+			break
+		}
+		if response.Code == http.StatusOK {
+			allowed++
+		}
+	}
+	require.InDelta(t, 98, allowed, 2)
+	require.Equal(t, http.StatusTooManyRequests, response.Code)
+	require.NotEmpty(t, response.Header().Get("Retry-After"))
+}
 
 func score(ctx context.Context, board *ranking.Leaderboard) error {
 	update, err := board.Increment(ctx, "player:alice", 100)

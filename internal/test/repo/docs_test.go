@@ -17,8 +17,8 @@ var (
 	notInSlug = regexp.MustCompile(`[^\p{L}\p{N}\- _]`)
 )
 
-// TestLinks follows every link from one page to another, to its heading. The README has a link to
-// each page in docs/.
+// TestLinks follows every link from one page to another, to its heading. Each page in docs/ is linked
+// from a README, or from the page on upgrading.
 func TestLinks(t *testing.T) {
 	t.Chdir(root)
 	linked := map[string]bool{}
@@ -44,7 +44,7 @@ func TestLinks(t *testing.T) {
 			}
 			info, err := os.Stat(to)
 			require.NoError(t, err, "%s links to %s", page, link[1])
-			if filepath.Base(page) == "README.md" {
+			if name := filepath.Base(page); name == "README.md" || name == "upgrading.md" {
 				linked[to] = true
 			}
 			if anchor != "" && !info.IsDir() {
@@ -54,7 +54,7 @@ func TestLinks(t *testing.T) {
 	}
 	for _, page := range pages {
 		if filepath.Dir(page) == "docs" {
-			require.True(t, linked[page], "no README.md has a link to %s", page)
+			require.True(t, linked[page], "neither a README.md nor upgrading.md has a link to %s", page)
 		}
 	}
 }

@@ -37,8 +37,8 @@ func cluster(t *testing.T, nodeTimeout time.Duration) (*world, *redistest.Cluste
 const noTimeout = time.Minute // a busy machine must not make a node look dead
 
 var clusterKill = fault{
-	name:  "A cluster replaces a dead master",
-	story: "A master of a Redis Cluster dies under load, and its replica takes over. Each failed call makes the client reload the slot map, so calls succeed again within two seconds of the election.",
+	name:  "A cluster replaces a dead primary",
+	story: "A primary of a Redis Cluster dies under load, and its replica takes over. Each failed call makes the client reload the slot map, so calls succeed again within two seconds of the election.",
 	start: func(t *testing.T) *world {
 		w, c := cluster(t, time.Second)
 		var dead *redistest.Process
@@ -58,7 +58,7 @@ var clusterKill = fault{
 
 var clusterFailover = fault{
 	name:  "An operator runs CLUSTER FAILOVER",
-	story: "Without `FORCE` or `TAKEOVER`, the master pauses writes until its replica has caught up. Calls can return errors for a moment.",
+	story: "Without `FORCE` or `TAKEOVER`, the primary pauses writes until its replica has caught up. Calls can return errors for a moment.",
 	start: func(t *testing.T) *world {
 		w, c := cluster(t, noTimeout)
 		w.strike = nothing
@@ -75,7 +75,7 @@ var clusterFailover = fault{
 }
 
 var clusterMigration = fault{
-	name:  "A slot moves to another master",
+	name:  "A slot moves to another primary",
 	story: "A cluster is resharded, and its keys move one by one. If only some keys of a command have moved, Redis replies TRYAGAIN.",
 	start: func(t *testing.T) *world {
 		w, c := cluster(t, noTimeout)

@@ -70,8 +70,8 @@ var killed = map[string]cell{
 }
 
 var sentinelKill = fault{
-	name:  "Sentinel replaces a dead master",
-	story: "The master dies under load, and Sentinel promotes one of two replicas. Calls return errors until the client is connected to the new master.",
+	name:  "Sentinel replaces a dead primary",
+	story: "The primary dies under load, and Sentinel promotes one of two replicas. Calls return errors until the client is connected to the new primary.",
 	start: func(t *testing.T) *world {
 		w, s := sentinels(t)
 		w.strike = func(context.Context) error { s.Master.Kill(); return nil }
@@ -85,7 +85,7 @@ var sentinelKill = fault{
 // write between strike and heal, which replaces the master.
 var sentinelStale = fault{
 	name:  "An outdated replica is promoted",
-	story: "The replicas lose contact with the master. The master accepts more writes and dies. Then a replica without these writes becomes the master.",
+	story: "The replicas lose contact with the primary. The primary accepts more writes and dies. Then a replica without these writes becomes the primary.",
 	start: func(t *testing.T) *world {
 		w, s := sentinels(t)
 		w.strike = func(ctx context.Context) error {
@@ -196,7 +196,7 @@ var sentinelStale = fault{
 // The clients connect through a proxy, so that the test decides when they learn of the new master.
 var sentinelFailover = fault{
 	name:  "An operator runs SENTINEL FAILOVER",
-	story: "Sentinel promotes a replica without pausing the master. The old master acknowledges writes until its clients have switched, and those writes are lost.",
+	story: "Sentinel promotes a replica without pausing the primary. The old primary acknowledges writes until its clients have switched, and those writes are lost.",
 	start: func(t *testing.T) *world {
 		// Sentinel may not demote the old master, which it would do after some seconds.
 		old, master := redistest.Own(t, "--repl-diskless-sync-delay", "0")

@@ -47,7 +47,7 @@ func guaranteesPage() string {
 	for _, o := range outages {
 		affected := "all"
 		if o.oneShard {
-			affected = "those of this master"
+			affected = "those on that primary"
 		}
 		fmt.Fprintf(&outageRows, "| %s | %s | %s |\n", o.name, affected, strings.Join(o.causes, ", or "))
 	}
@@ -88,9 +88,8 @@ const guaranteesText = `<!-- Made by go test ./internal/test/system -run TestGua
 
 # What happens when Redis fails
 
-✓ means that nothing is lost: calls can return errors until the failure is over, and then
-everything continues. The other cells say what is lost. A test causes each of these failures on real
-servers.
+The table shows what each package loses in each failure. ✓ means nothing: calls may return errors until
+the failure ends. Tests cause each failure on real servers.
 
 | Failure | session | ratelimit | ranking | lock |
 |---|---|---|---|---|
@@ -98,37 +97,42 @@ MATRIX
 
 ## In every failure
 
-These rules hold for one server, Sentinel and Cluster. [A Ring](#a-shard-of-a-ring-pauses) hides its
-failures.
+These rules hold for one server, Sentinel and Cluster, but [not for a Ring](#a-shard-of-a-ring-pauses).
 
-- **A failure is an error of its own.** It is never reported as 'ErrNotFound' or 'ErrNotAcquired'.
-  'RequireUser' and 'Middleware' respond with 503, not with 401 or 429.
-- **An unknown outcome has a name.** After 'ErrNoReply', Redis applied the change once or not at
-  all. A timeout reported by a proxy counts as such. A queued 'Wait' asks again after a lost reply, so
-  it can count its events more than once.
-- **Rate limits have a failure policy.** 'Options.OnFailure' returns an error (the default), allows
-  the event ('FailOpen'), denies it ('FailClosed') or counts it in memory ('FailLocal'). With
-  'FailLocal', n processes allow about n times the limit.
+- **An outage is never reported as 'ErrNotFound' or 'ErrNotAcquired'.** 'RequireUser' and 'Middleware'
+  respond with 503, not with 401 or 429.
+- **Rate limits apply their ['OnFailure' policy](rate-limits.md).**
 - **A reservation can outlive its waiter.** After a crash or a lost reply, the events that 'Wait' has
   reserved stay counted: for a fixed window, up to about ten windows that begin within a minute.
-- **A lost lock is noticed.** The context of its lease ends with 'ErrLost': at the next renewal, and
-  after the TTL at the latest. The next holder has a larger fencing token, so a resource that
-  rejects smaller ones is safe.
-- **A failover can lose acknowledged writes.** Replication is asynchronous.
+- **A lost lock is noticed.** The context of the lease ends with 'ErrLost' at the next renewal, or after the
+  TTL at the latest. The next holder has a larger fencing token.
+- **Background failures are logged**, with throttling, whether or not there is an observer.
 
-## A short outage stays short
+When Redis stalls, refuses connections, or replies READONLY or LOADING:
 
-These rules hold when Redis stalls, refuses connections, or replies READONLY or LOADING.
+- Callers queued in 'Limiter.Wait' keep their places for up to 10 seconds.
+- 'Once' keeps trying to record finished work until shortly before its lease ends, or for 5 seconds once
+  its context is done. If that fails, the work can run again.
+- If Redis executes an acquisition after its caller has given up, the lock is released in the background.
+- A failing minority of servers pauses 'Majority' once, for about a second.
 
-- **Waiting callers keep their place.** Callers queued in 'Limiter.Wait' outlive an outage of up to
-  10 seconds, and then continue at the pace of the limit.
-- **Finished work is recorded.** 'Once' keeps trying until shortly before its lease ends, or for 5
-  seconds once its context is done. If it fails, the work can run again.
-- **A timeout leaves nothing held.** If Redis executes an acquisition whose caller has given up, the
-  lock or permit is released in the background.
-- **A minority of servers does not stop 'Majority'.** It can pause once, for about a second.
-- **Background failures are logged.** A failed renewal, release or clean-up that no caller sees is
-  logged, with throttling, whether or not there is an observer.
+## Can I retry a call?
+
+Idempotent commands have already been retried with backoff. Other writes are sent at most once. If the
+reply is lost or a proxy reports a timeout, Redis may or may not have applied the write. Test for these
+errors with 'errors.Is'; after any other, a retry is safe.
+
+| Error | From, for example | A retry can | Instead |
+|---|---|---|---|
+| 'session.ErrNoReply' | 'Session.Update' | apply the change twice | reload the session, or use 'Save' |
+| 'ratelimit.ErrNoReply' | 'Limiter.Allow' | count the event twice | let 'OnFailure' decide |
+| 'ranking.ErrNoReply' | 'Leaderboard.Increment' | add the points twice | use 'IncrementOnce' or 'Set' |
+| any error | 'Mutex.ForceUnlock' | evict the next holder | read 'Mutex.Status' first |
+
+A queued 'Wait' does retry after a lost reply, so it can count its events twice.
+
+An error matches 'context.DeadlineExceeded' only if your own context has expired. Timeouts of the library
+say "no reply from Redis" or "no connection to Redis".
 
 ## Each failure
 
@@ -136,11 +140,10 @@ DETAILS
 
 ## Rate limits during an outage
 
-A limiter notices within a second that a server does not reply, and opens its circuit breaker.
-From then on, 'OnFailure' decides within 100 µs, without a request to this server. Keys on other
-servers of a cluster are not affected. The limiter probes the server in the background, and uses it
-again within three seconds after it has recovered. After READONLY or NOREPLICAS the breaker opens
-only for writes, so 'Peek' and existing blocks still work.
+Three consecutive failures open the circuit breaker of a server. With the default 'Timeout', that takes one
+caller 1.5 seconds, and concurrent callers less than a second. 'OnFailure' then applies immediately to
+the keys on that server. A background probe closes the breaker within three seconds of recovery. READONLY
+and NOREPLICAS open it only for writes, so 'Peek' and existing blocks still work.
 
 | Failure | Affected keys | The error contains |
 |---|---|---|

@@ -208,7 +208,7 @@ var eviction = fault{
 		},
 		"ranking": {
 			loss: "evicted boards",
-			text: "There is no error. The board is empty. If only a key beside it is evicted, IncrementOnce can count twice, and with EarliestFirst a member can appear twice.",
+			text: "There is no error. The board is empty. If only one of its helper keys is evicted, `IncrementOnce` can count twice, and with `EarliestFirst` a member can appear twice.",
 			check: func(c *check) {
 				boards := c.boards()
 				c.strike()
@@ -282,7 +282,7 @@ var storm = fault{
 	cells: counted(
 		"Most calls succeed after a retry. Others return the network error, or `ErrNoReply` from a write. No update is applied twice.",
 		"Calls can return an error. If its outcome is unknown, the event may have been counted. No limit is exceeded.",
-		"Calls can return the network error, or `ErrNoReply` from `Increment`. Repeat `IncrementOnce` until it succeeds: it counts once.",
+		"Calls can return the network error, or `ErrNoReply` from `Increment`. Retry `IncrementOnce` until it succeeds: it counts once.",
 		"Calls can return the network error. A lock never has two holders.",
 	),
 }

@@ -105,7 +105,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 	}
 }
 
-// TestProxyTimeout also checks the answer of docs/faq.md about retries.
+// TestProxyTimeout also checks what docs/guarantees.md says about retries.
 func TestProxyTimeout(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {

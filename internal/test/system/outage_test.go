@@ -33,7 +33,7 @@ var outages = []outage{
 		s, p := redistest.Own(t)
 		return s.Client(t, ends), p.Pause, p.Resume
 	}},
-	{"One master of three hangs", []string{"no reply from Redis", "no connection to Redis"}, true, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
+	{"One primary of three hangs", []string{"no reply from Redis", "no connection to Redis"}, true, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
 		cluster := redistest.OwnCluster(t, 3, time.Minute)
 		shard, err := cluster.ShardOf(ctx, "ratelimit:x:0")
 		require.NoError(t, err)
@@ -73,7 +73,7 @@ var outages = []outage{
 		}
 		return s.Client(t, ends), replicaOf("127.0.0.1", "1"), replicaOf("no", "one")
 	}},
-	{"A master dies and its replica takes over", refused, true, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
+	{"A primary dies and its replica takes over", refused, true, func(t *testing.T) (redispatterns.Client, func() error, func() error) {
 		cluster := redistest.Replicated(t, 4*time.Second)
 		shard, err := cluster.ShardOf(ctx, "ratelimit:x:0")
 		require.NoError(t, err)
