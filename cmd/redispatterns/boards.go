@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
@@ -19,22 +21,55 @@ total. A board that has only windows has no members of its own.`,
 	example: "-url redis://localhost:6379",
 	prefix:  optionsPrefix(boardfmt.DefaultPrefix),
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-		boards, err := in.ListBoards(ctx, r.prefix)
-		return report{map[string]any{"boards": boards}, func(p *page) {
-			rows := [][]string{{"NAME", "MEMBERS", "SHARDS", "WINDOWS", "OPTIONS"}}
-			for _, b := range boards {
-				options := ""
-				if b.NoPrefix {
-					options = "NoPrefix"
-				}
-				rows = append(rows, []string{b.Name, number(b.Members), unlessZero(b.Shards), unlessZero(len(b.Windows)), options})
-			}
-			p.table(rows)
-			if len(boards) == 0 {
-				p.say("No board has the prefix %q.", r.prefix)
-			}
-		}}, err
+		list, err := in.ListBoards(ctx, r.prefix)
+		needsHints := list.IsEmpty() || !strings.HasSuffix(r.prefix, ":")
+		return report{json: boardsDocument{list}, needsHints: needsHints, text: func(p *page) { printBoards(p, list, r.prefix) }}, err
 	},
+}
+
+func printBoards(p *page, list inspect.BoardList, prefix string) {
+	p.streamTable([]string{"NAME", "MEMBERS", "SHARDS", "WINDOWS", "OPTIONS"}, func(yield func([]string) bool) {
+		for b := range list.All() {
+			options := ""
+			if b.NoPrefix {
+				options = "NoPrefix"
+			}
+			if !yield([]string{b.Name, number(b.Members), unlessZero(b.Shards), unlessZero(len(b.Windows)), options}) {
+				return
+			}
+		}
+	})
+	if list.IsEmpty() {
+		p.say("No board has the prefix %q. %s", prefix, ownPrefixHint)
+	}
+	p.sayEach(list.OtherPrefixes, "Some boards have a longer prefix: add -prefix %q to see their names, windows and shards.")
+}
+
+// A boardsDocument is the JSON form of boards list.
+type boardsDocument struct{ inspect.BoardList }
+
+func (d boardsDocument) streamJSON(out *bufio.Writer) error {
+	out.WriteString("{\n  \"boards\": [")
+	separator := ""
+	for b := range d.All() {
+		out.WriteString(separator + "\n    ")
+		if err := encodeJSON(out, b, "    "); err != nil {
+			return err
+		}
+		separator = ","
+	}
+	if !d.IsEmpty() {
+		out.WriteString("\n  ")
+	}
+	out.WriteString("]")
+	if len(d.OtherPrefixes) > 0 {
+		out.WriteString(",\n  \"other_prefixes\": ")
+		if err := encodeJSON(out, d.OtherPrefixes, "  "); err != nil {
+			return err
+		}
+	}
+	out.WriteString("\n}")
+	return nil
 }
 
 var boardsTop = command{
@@ -47,7 +82,12 @@ EarliestFirst. Other boards rank as ByName, and shards as package sharded does.`
 	prefix:  optionsPrefix(boardfmt.DefaultPrefix).orNoPrefix(),
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
 		top, err := in.TopOfBoard(ctx, r.prefix, r.args[0], inspect.TopQuery{N: r.n, LowestFirst: r.lowestFirst, Window: r.window})
-		return report{topDocument(top), func(p *page) { printTop(p, top) }}, err
+		return report{json: topDocument(top), text: func(p *page) {
+			printTop(p, top)
+			if r.n == defaultRows && top.Members > r.n {
+				p.say("Only the best %d are shown: -n shows more.", r.n)
+			}
+		}}, err
 	},
 }
 
@@ -77,12 +117,17 @@ func printTop(p *page, top inspect.BoardTop) {
 	for _, b := range top.Namesakes {
 		p.say("Another board of this name has %s in %s.", count(b.Members, "member"), count(b.Shards, "shard"))
 	}
+	if top.Other != nil {
+		p.say("The windows or the rule for ties may be missing here: use %s.", top.Other)
+	}
 }
 
 var boardsRemove = command{
 	name: "boards remove", args: []string{"NAME", "MEMBER"},
 	summary: "erase a member from a board and all its windows",
-	details: `Erases a member from a board, its windows, its shards and their companions.`,
+	details: `Erases a member from a board, its windows and its shards, and from a merge into
+them that is running. A board with another name, such as the target of a Merge,
+needs a call of its own.`,
 	example: "game player:mallory -apply",
 	flags:   []string{"apply"},
 	prefix:  optionsPrefix(boardfmt.DefaultPrefix).orNoPrefix(),
@@ -91,13 +136,16 @@ var boardsRemove = command{
 		if err != nil && removal.Applied {
 			err = fmt.Errorf("after removing %s: %w", count(len(removal.Scores), "score"), err)
 		}
-		return report{removalDocument(removal), func(p *page) {
+		return report{json: removalDocument(removal), text: func(p *page) {
 			rows := [][]string{{"KEY", "SCORE"}}
 			for _, s := range removal.Scores {
 				rows = append(rows, []string{s.Key, score(s.Score)})
 			}
 			p.table(rows)
 			p.outcome(removal.Applied, "Removed", "remove", "%s of %q", count(len(removal.Scores), "score"), removal.Member)
+			if removal.Spared != nil {
+				p.say("Windows or shards with another prefix remain: repeat this with %s.", removal.Spared)
+			}
 		}}, err
 	},
 }

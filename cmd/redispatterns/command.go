@@ -22,6 +22,7 @@ type command struct {
 	example string   // It continues the command's name.
 	flags   []string // They come on top of -url, -json and -prefix.
 	prefix  prefixFlag
+	all     string // usage of -all, which stands in for the last argument
 	run     func(context.Context, *inspect.Inspector, request) (report, error)
 }
 
@@ -48,6 +49,8 @@ func (p prefixFlag) orNoPrefix() prefixFlag {
 type report struct {
 	json any
 	text func(*page)
+
+	needsHints bool // whether the text ends with the hints of whereElse, as a "not found" error does
 }
 
 func (c command) synopsis() string { return strings.Join(append([]string{c.name}, c.args...), " ") }
@@ -81,7 +84,8 @@ func (c command) execute(ctx context.Context, args []string, stdout, stderr io.W
 	if err != nil {
 		fail(err)
 		result = report{json: map[string]string{"error": message(err)}, text: func(*page) {}}
-		if code = exitFailure; errors.Is(err, inspect.ErrNotFound) {
+		code = exitFailure
+		if errors.Is(err, inspect.ErrNotFound) {
 			code = exitNotFound
 		}
 	}
@@ -113,7 +117,19 @@ func (c command) connectAndRun(ctx context.Context, r request, stderr io.Writer)
 	}
 	result, err := c.run(ctx, in, r)
 	switch {
-	case err == nil || errors.Is(err, inspect.ErrNotFound):
+	case errors.Is(err, inspect.ErrNotFound):
+		for _, hint := range whereElse(ctx, in, r) {
+			err = fmt.Errorf("%w; %s", err, hint)
+		}
+	case err == nil && result.needsHints:
+		text, hints := result.text, whereElse(ctx, in, r)
+		result.text = func(p *page) {
+			text(p)
+			for _, hint := range hints {
+				p.say("Hint: %s.", hint)
+			}
+		}
+	case err == nil:
 	case ctx.Err() != nil && r.apply:
 		err = errors.New("interrupted; the change may be incomplete, so repeat the command")
 	case ctx.Err() != nil:

@@ -32,6 +32,7 @@ func storeEverywhere(t *testing.T, c redis.UniversalClient, name string) [][]str
 	calls := [][]string{
 		{"usage"}, {"sessions", "list", name, "-data"}, {"sessions", "end", name}, {"limits", "show", "api", name},
 		{"limits", "reset", "api", name}, {"locks", "list"}, {"locks", "show", name}, {"locks", "release", name},
+		{"limits", "list"}, {"limits", "find", name},
 		{"boards", "list"}, {"boards", "top", name}, {"boards", "remove", name, name},
 	}
 	require.Len(t, calls, len(commands))
@@ -57,8 +58,10 @@ func TestWithoutApplyNothingChangesAndTextIsEscaped(t *testing.T) {
 	for _, args := range calls {
 		text, document := o.text("", args...), o.text("-json", args...)
 		require.True(t, json.Valid([]byte(document)), document)
-		require.Contains(t, document, "forged")
-		if !strings.HasPrefix(text, "ALGORITHM") { // That table does not repeat the key.
+		if !strings.HasPrefix(text, "NAME  KEYS") { // The list of limiters has no key.
+			require.Contains(t, document, "forged")
+		}
+		if !strings.HasPrefix(text, "NAME  KEYS") && !strings.HasPrefix(text, "ALGORITHM") { // Nor has that table.
 			require.Contains(t, text, "forged")
 		}
 		requireHarmless(t, text+document)
@@ -71,9 +74,10 @@ func TestWithoutApplyNothingChangesAndTextIsEscaped(t *testing.T) {
 func TestMissingThings(t *testing.T) {
 	t.Parallel()
 	c, o := restricted(t)
-	require.Equal(t, "No lock with the prefix \"lock:\" is held.\n", o.text("locks list"))
-	require.Equal(t, "No board has the prefix \"ranking:\".\n", o.text("boards list"))
+	require.Equal(t, "No lock with the prefix \"lock:\" is held. "+ownPrefixHint+"\n", o.text("locks list"))
+	require.Equal(t, "No board has the prefix \"ranking:\". "+ownPrefixHint+"\n", o.text("boards list"))
 	require.JSONEq(t, `{"locks": []}`, o.text("locks list -json"))
+	require.JSONEq(t, `{"limiters": []}`, o.text("limits list -json"))
 	require.JSONEq(t, `{"boards": []}`, o.text("boards list -json"))
 	require.JSONEq(t, `{"sessions": 0, "applied": true}`, o.text("sessions end -all -apply -json"))
 
@@ -81,6 +85,7 @@ func TestMissingThings(t *testing.T) {
 	for _, name := range []string{"user42", "user42*", "*", "x\x1b\nforged"} {
 		for _, line := range []string{
 			"sessions list", "sessions end", "sessions end -apply", "limits show api", "limits reset -apply api", "locks show",
+			"limits find", "limits reset -all -apply",
 			"locks release -apply", "boards top", "boards remove -apply user420",
 		} {
 			got := o.expect(exitNotFound, line, name)

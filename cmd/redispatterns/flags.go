@@ -15,12 +15,15 @@ import (
 type request struct {
 	args []string
 
-	url, prefix, namespace, rule, window string
-	json, apply, all, data, lowestFirst  bool
-	n                                    int
+	url, prefix, namespace, rule, window            string
+	json, apply, all, everyStore, data, lowestFirst bool
+	n                                               int
 
 	given map[string]bool // These flags were on the command line.
 }
+
+// defaultRows is the default of -n.
+const defaultRows = 10
 
 // allFlags returns the flags of all commands, which fill in r. Each command accepts some of them.
 func allFlags(r *request) *flag.FlagSet {
@@ -41,10 +44,11 @@ func allFlags(r *request) *flag.FlagSet {
 	text(&r.window, "window", "show the window with this `LABEL`, such as 2026-08-09 or 2026-W32")
 	f.BoolVar(&r.json, "json", false, "print one JSON document instead of a table")
 	f.BoolVar(&r.apply, "apply", false, "make the change instead of printing what it would be")
-	f.BoolVar(&r.all, "all", false, "end every session of one Store; stands in for USER")
+	f.BoolVar(&r.all, "all", false, "") // Each command explains its own.
+	f.BoolVar(&r.everyStore, "every-store", false, "with -all: include every Store, or with -prefix those whose prefixes begin with it")
 	f.BoolVar(&r.data, "data", false, "also print the values that the application has stored")
 	f.BoolVar(&r.lowestFirst, "lowest-first", false, "rank the lowest score first")
-	f.IntVar(&r.n, "n", 10, "print `N` rows")
+	f.IntVar(&r.n, "n", defaultRows, "print `N` rows")
 	return f
 }
 
@@ -52,7 +56,7 @@ func allFlags(r *request) *flag.FlagSet {
 func (c command) flagSet(r *request) *flag.FlagSet {
 	all, own := allFlags(r), flag.NewFlagSet(c.name, flag.ContinueOnError)
 	own.SetOutput(io.Discard)
-	all.Lookup("prefix").Usage = c.prefix.usage
+	all.Lookup("prefix").Usage, all.Lookup("all").Usage = c.prefix.usage, c.all
 	for _, name := range append([]string{"url", "json", "prefix"}, c.flags...) {
 		own.Var(all.Lookup(name).Value, name, all.Lookup(name).Usage)
 	}
@@ -73,9 +77,15 @@ func (c command) parse(args []string) (request, error) {
 			return r, fmt.Errorf("-%s must not be empty", name)
 		}
 	}
-	names, with := c.args, ""
-	if r.all || r.given["prefix"] && c.prefix.replacesName {
-		names, with = names[1:], fmt.Sprintf(", because a flag stands in for %s", names[0])
+	names, replaced, with := c.args, []string{}, ""
+	if r.given["prefix"] && c.prefix.replacesName {
+		names, replaced = names[1:], append(replaced, names[0])
+	}
+	if last := len(names) - 1; r.all {
+		names, replaced = names[:last], append(replaced, names[last])
+	}
+	if len(replaced) > 0 {
+		with = ", because a flag stands in for " + strings.Join(replaced, " and another for ")
 	}
 	switch empty := slices.Index(r.args, ""); {
 	case len(r.args) != len(names) && len(names) == 0:
@@ -84,8 +94,12 @@ func (c command) parse(args []string) (request, error) {
 		return r, fmt.Errorf("expected exactly %s%s", strings.Join(names, " and "), with)
 	case empty >= 0:
 		return r, fmt.Errorf("%s must not be empty", names[empty])
-	case c.prefix.replacesName && r.given["prefix"] && r.given["namespace"]:
+	case strings.HasPrefix(c.name, "limits ") && r.given["prefix"] && r.given["namespace"]:
 		return r, errors.New("-prefix is the whole prefix, so it excludes -namespace")
+	case r.all && r.given["rule"]:
+		return r, errors.New("-all resets all rules, so it excludes -rule")
+	case r.everyStore && !r.all:
+		return r, errors.New("-every-store needs -all")
 	case r.n < 1:
 		return r, errors.New("-n must be at least 1")
 	case r.url == "":

@@ -31,6 +31,13 @@ func TestWrongUsageSendsNothing(t *testing.T) {
 		"limits show api user42 -namespace=":        "-namespace must not be empty",
 		"limits show api user42 -prefix p:":         "expected exactly KEY, because a flag stands in for NAME",
 		"limits show -prefix p: -namespace n: user": "excludes -namespace",
+		"limits reset -all -apply":                  "expected exactly NAME",
+		"limits reset '' -all -apply":               "NAME must not be empty",
+		"limits reset api user42 -all -apply":       "a flag stands in for KEY",
+		"limits reset api -all -prefix p: -apply":   "expected no arguments",
+		"limits reset api -all -rule hour -apply":   "excludes -rule",
+		"limits list -prefix p: -namespace n:":      "excludes -namespace",
+		"sessions end 42 -every-store -apply":       "-every-store needs -all",
 		"locks list -prefix ''":                     "-prefix must not be empty",
 		"locks list job":                            "expected no arguments",
 		"locks release -prefix '' '' -apply":        "NAME must not be empty",
@@ -78,6 +85,9 @@ func TestNoMessageHasThePassword(t *testing.T) {
 		wrong, "locks " + wrong, "locks list " + wrong, "locks list -h", "locks list -json -url " + wrong, "locks list -url" + wrong,
 		"locks list ---url=" + wrong, "locks list -json=" + wrong, "boards top game -n " + wrong, "sessions list -json " + wrong,
 		"boards top redis://host?password=hunter2", "limits show " + wrong + " key", "locks show " + wrong,
+		"limits find " + wrong, "limits show api " + wrong, "limits list -prefix " + wrong, "limits list -namespace " + wrong,
+		"limits reset -all -prefix " + wrong, "locks list -prefix " + wrong, "boards list -prefix " + wrong, "usage -prefix " + wrong,
+		"sessions end -all -prefix " + wrong, "version " + wrong, "check -json -url " + wrong,
 		"check -url" + wrong, "check -ignore-unknown=" + wrong, "upgrade -apply=" + wrong,
 	} {
 		got := call(t.Context(), words(line)...)

@@ -5,13 +5,104 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"strings"
 
 	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
-var limiterPrefix = prefixFlag{usage: "the `PREFIX` in the limiter's options; stands in for NAME", replacesName: true}
+var (
+	limiterPrefix = prefixFlag{usage: "the `PREFIX` in the limiter's options; stands in for NAME", replacesName: true}
+	scopePrefix   = prefixFlag{usage: "look only at the limiter with this `PREFIX` in its options"}
+)
+
+var limitsList = command{
+	name:    "limits list",
+	summary: "list the limiters with their numbers of keys and blocks",
+	details: `Lists the limiters that have keys in Redis. KEYS is the number of keys with a
+count, and BLOCKED the number that BlockFor has locked out. A key with two
+counts, as after a change of period, counts twice.`,
+	example: "-namespace shop:",
+	flags:   []string{"namespace"},
+	prefix:  scopePrefix,
+	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		scope := inspect.LimiterScope{Namespace: r.namespace, Prefix: r.prefix}
+		list, err := in.Limiters(ctx, scope)
+		return report{json: list, needsHints: len(list.Limiters) == 0, text: func(p *page) {
+			rows := [][]string{{"NAME", "KEYS", "BLOCKED", "PREFIX"}}
+			for _, l := range list.Limiters {
+				rows = append(rows, []string{l.Name, number(l.Keys), number(l.Blocked), ownPrefix(l.LimiterName)})
+			}
+			p.table(rows)
+			if len(list.Limiters) == 0 {
+				p.say("No limiter has keys that begin with %q. If the application sets Options.Namespace, pass it as -namespace.", scope.Root())
+				p.say(ownPrefixHint)
+			}
+			for _, hint := range namespaceHints(list.OtherNamespaces) {
+				p.say("Hint: %s.", hint)
+			}
+		}}, err
+	},
+}
+
+// ownPrefix returns the prefix of a limiter that has to be named by -prefix.
+func ownPrefix(l inspect.LimiterName) string {
+	if l.Name != "" {
+		return ""
+	}
+	return l.Prefix
+}
+
+func namespaceHints(namespaces inspect.PrefixList) (hints []string) {
+	for _, namespace := range namespaces {
+		if namespace == "" {
+			hints = append(hints, "other limiters have no namespace, so omit -namespace to see them")
+		} else {
+			hints = append(hints, fmt.Sprintf("other limiters need -namespace %q", namespace))
+		}
+	}
+	if namespaces.IsFull() {
+		hints = append(hints, "there may be more namespaces")
+	}
+	return hints
+}
+
+var limitsFind = command{
+	name: "limits find", args: []string{"KEY"},
+	summary: "search all limiters for a key or an IP address",
+	details: `Explains what every limiter has counted for KEY, and any block. For an IP address
+it also looks up the key that ClientIP uses, such as the /64 network of an IPv6
+address. Pass the NAME and KEY that it prints to limits reset.`,
+	example: "2001:db8:1:2::abcd",
+	flags:   []string{"namespace"},
+	prefix:  scopePrefix,
+	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		scope, keys := inspect.LimiterScope{Namespace: r.namespace, Prefix: r.prefix}, []string{r.args[0]}
+		if counted, ok := clientIPKey(r.args[0]); ok {
+			keys = append(keys, counted)
+		}
+		search, err := in.FindLimits(ctx, scope, keys...)
+		hints := namespaceHints(search.OtherNamespaces)
+		if err == nil && len(search.Limits) == 0 {
+			hints = append(hints, "a limiter with Options.Namespace or Options.Prefix needs -namespace or -prefix")
+			err = fmt.Errorf("counts or a block for %q under %q: %w; %s", keys, scope.Root(), inspect.ErrNotFound, strings.Join(hints, "; "))
+		}
+		return report{json: search, text: func(p *page) {
+			for _, found := range search.Limits {
+				if found.Name == "" {
+					p.say("The limiter with -prefix %q has the key %q:", found.Prefix, found.Key)
+				} else {
+					p.say("The limiter %q has the key %q:", found.Name, found.Key)
+				}
+				printLimit(p, found.Limit)
+			}
+			for _, hint := range hints {
+				p.say("Hint: %s.", hint)
+			}
+		}}, err
+	},
+}
 
 var limitsShow = command{
 	name: "limits show", args: []string{"NAME", "KEY"},
@@ -22,64 +113,105 @@ know the limit, except that of a token bucket.`,
 	flags:   []string{"namespace"},
 	prefix:  limiterPrefix,
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-		prefix, key, err := limiterAndKey(r)
+		prefix, err := limiterPrefixOf(r)
 		if err != nil {
 			return report{}, err
 		}
+		key := r.args[len(r.args)-1]
 		limit, err := in.Limit(ctx, prefix, key)
-		return report{limit, func(p *page) {
-			p.table(stateRows(limit))
-			if !limit.BlockedUntil.IsZero() {
-				p.say("%q is blocked for another %s, until %s.", key, span(limit.BlockedUntil.Sub(limit.Now)), timestamp(limit.BlockedUntil))
-			}
-		}}, withAddressHint(err, key)
+		return report{json: limit, text: func(p *page) { printLimit(p, limit) }}, withKeyHint(err, key)
 	},
 }
 
 var limitsReset = command{
 	name: "limits reset", args: []string{"NAME", "KEY"},
-	summary: "forget the counts of a key, and lift its block",
+	summary: "forget the counts and the block of a key, or of all with -all",
 	details: `Forgets what the limiter NAME has counted for KEY, and lifts its block. Without
--rule, that includes long quotas such as a monthly one.`,
+-rule, that includes long quotas such as a monthly one.
+
+With -all instead of KEY, it forgets every key and block of the limiter, long
+quotas included. Events that are counted while it runs may be forgotten too.`,
 	example: "plan user42 -rule hour -apply",
-	flags:   []string{"namespace", "rule", "apply"},
+	flags:   []string{"namespace", "rule", "all", "apply"},
 	prefix:  limiterPrefix,
+	all:     "reset every key of the limiter; stands in for KEY",
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-		prefix, key, err := limiterAndKey(r)
+		prefix, err := limiterPrefixOf(r)
 		if err != nil {
 			return report{}, err
 		}
+		if r.all {
+			return resetLimiter(ctx, in, r, prefix)
+		}
+		key := r.args[len(r.args)-1]
 		limit, err := in.ResetLimit(ctx, prefix, key, r.rule, r.apply)
 		result := struct {
 			inspect.Limit
 			Applied bool `json:"applied"`
 		}{limit, r.apply}
-		return report{result, func(p *page) {
+		return report{json: result, text: func(p *page) {
 			p.table(stateRows(limit))
 			what := count(len(limit.States), "count")
 			if !limit.BlockedUntil.IsZero() {
 				what += " and the block"
 			}
 			p.outcome(r.apply, "Removed", "remove", "%s of %q", what, key)
-		}}, withAddressHint(err, key)
+			for _, rule := range limit.Spared {
+				p.say("The count of the rule %q remains: omit -rule to reset all rules.", rule)
+			}
+		}}, withKeyHint(err, key)
 	},
 }
 
-// withAddressHint helps an operator who has copied an address from a log.
-func withAddressHint(err error, key string) error {
-	counted, invalid := ratelimit.ClientIP()(&http.Request{RemoteAddr: key})
-	if errors.Is(err, inspect.ErrNotFound) && invalid == nil && counted != key && strings.Contains(key, ":") {
-		return fmt.Errorf("%w; ClientIP counts this address as %s", err, counted)
+func resetLimiter(ctx context.Context, in *inspect.Inspector, r request, prefix string) (report, error) {
+	reset, err := in.ResetLimiter(ctx, prefix, r.apply)
+	if errors.Is(err, inspect.ErrNotFound) {
+		err = fmt.Errorf("%w; limits list names the limiters that have keys", err)
+	} else if err != nil && r.apply && reset.Keys+reset.Blocked > 0 {
+		err = fmt.Errorf("the reset is incomplete: %w", err)
 	}
-	return err
+	return report{json: reset, text: func(p *page) {
+		p.outcome(reset.Applied, "Reset", "reset", "%s and %s with the prefix %q", count(reset.Keys, "key"), count(reset.Blocked, "block"), prefix)
+		if reset.Skipped > 0 {
+			p.say("Skipped %s with this prefix that another limiter or program has written: see limits list, and usage -prefix %q.",
+				count(reset.Skipped, "key"), prefix)
+		}
+	}}, err
 }
 
-func limiterAndKey(r request) (prefix, key string, err error) {
-	if r.given["prefix"] {
-		return r.prefix, r.args[0], nil
+// clientIPKey returns the key under which ClientIP counts an address. It reports false if that is the text itself,
+// or if the text is not an address.
+func clientIPKey(text string) (key string, ok bool) {
+	key, err := ratelimit.ClientIP()(&http.Request{RemoteAddr: text})
+	address, _, _ := strings.Cut(key, "/")
+	_, notAddress := netip.ParseAddr(address)
+	return key, err == nil && notAddress == nil && key != text
+}
+
+// withKeyHint adds to a "not found" error where else the key may be counted.
+func withKeyHint(err error, key string) error {
+	if !errors.Is(err, inspect.ErrNotFound) {
+		return err
 	}
-	prefix, err = inspect.LimitPrefix(r.namespace, r.args[0])
-	return prefix, r.args[1], err
+	if counted, ok := clientIPKey(key); ok {
+		err = fmt.Errorf("%w; ClientIP counts this address as %s", err, counted)
+	}
+	return fmt.Errorf("%w; limits find KEY searches all limiters", err)
+}
+
+// limiterPrefixOf returns the prefix of the limiter that a request names.
+func limiterPrefixOf(r request) (string, error) {
+	if r.given["prefix"] {
+		return r.prefix, nil
+	}
+	return inspect.LimitPrefix(r.namespace, r.args[0])
+}
+
+func printLimit(p *page, limit inspect.Limit) {
+	p.table(stateRows(limit))
+	if !limit.BlockedUntil.IsZero() {
+		p.say("%q is blocked for another %s, until %s.", limit.Key, span(limit.BlockedUntil.Sub(limit.Now)), timestamp(limit.BlockedUntil))
+	}
 }
 
 func stateRows(limit inspect.Limit) [][]string {

@@ -30,7 +30,7 @@ func TestLocksWithNoPrefix(t *testing.T) {
 	t.Parallel()
 	_, c, o := ownServer(t)
 	lease := redistest.Must[*lock.Lease](t)(newLocker(t, c, lock.Options{NoPrefix: true}).Mutex("job").Lock(t.Context()))
-	require.Contains(t, o.expect(exitNotFound, "locks show job").stderr, "only in locks list")
+	require.Contains(t, o.expect(exitNotFound, "locks show job").stderr, "needs -prefix")
 	require.Equal(t, lease.ID(), decoded[map[string]any](o, "locks show job -prefix ''")["lease"])
 	o.text("locks release job -prefix '' -apply")
 	require.ErrorIs(t, lease.Release(t.Context()), lock.ErrLost)

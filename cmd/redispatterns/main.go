@@ -22,13 +22,14 @@ import (
 const (
 	exitDone     = 0 // Without -apply it means that the change could be made.
 	exitNotFound = 1
+	exitFindings = 1 // check has findings, or upgrade has left keys alone
 	exitFailure  = 2 // Wrong usage is a failure too.
 )
 
 var commands = []command{
 	usageCommand,
 	sessionsList, sessionsEnd,
-	limitsShow, limitsReset,
+	limitsList, limitsFind, limitsShow, limitsReset,
 	locksList, locksShow, locksRelease,
 	boardsList, boardsTop, boardsRemove,
 }
@@ -46,7 +47,12 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		args = slices.Concat(args[1:], []string{"-h"})
 	}
 	name, args := cutWord(args)
+	if name == "" && slices.ContainsFunc(args, isVersionFlag) {
+		name, args = "version", slices.DeleteFunc(slices.Clone(args), isVersionFlag)
+	}
 	switch name {
+	case "version":
+		return runVersion(args, stdout, stderr)
 	case "check":
 		return runCheck(ctx, args, stdout, stderr)
 	case "upgrade":
@@ -87,6 +93,7 @@ func printCommands(w io.Writer) {
 	}
 	fmt.Fprintf(w, line, "check", "report settings of Redis that endanger sessions, limits, boards or locks")
 	fmt.Fprintf(w, line, "upgrade", "convert the data of release 0.1")
+	fmt.Fprintf(w, line, "version", "print the versions of this program and of Go")
 	fmt.Fprint(w, `
 Name the server by -url or REDIS_URL. No command changes anything without -apply.
 Run redispatterns COMMAND -h for the flags of a command.

@@ -106,7 +106,7 @@ func TestHelp(t *testing.T) {
 		_, err := c.parse(words(c.example + " -url host"))
 		require.NoError(t, err, "the example of %s", c.name)
 	}
-	for _, name := range []string{"check", "upgrade"} {
+	for _, name := range []string{"check", "upgrade", "version"} {
 		require.Contains(t, call(t.Context(), "help", name).stderr, "Example:\n  redispatterns "+name)
 	}
 }

@@ -2,10 +2,13 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,7 +37,7 @@ func (p *page) paragraph() {
 // say prints a paragraph of one line.
 func (p *page) say(format string, args ...any) {
 	p.paragraph()
-	fmt.Fprintln(p.w, escape(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(p.w, escape(hidePasswords(fmt.Sprintf(format, args...))))
 }
 
 // outcome says what a command has done, or would do with -apply.
@@ -48,33 +51,40 @@ func (p *page) outcome(applied bool, did, would, format string, args ...any) {
 
 // table prints aligned rows, of which the first is the header. It prints nothing if that is the only
 // one, and leaves out columns that are empty in all others.
-func (p *page) table(rows [][]string) {
-	if len(rows) < 2 {
+func (p *page) table(rows [][]string) { p.streamTable(rows[0], slices.Values(rows[1:])) }
+
+// streamTable is like table for rows that are too many to keep. It iterates over them twice.
+func (p *page) streamTable(header []string, rows iter.Seq[[]string]) {
+	widths, isEmpty := make([]int, len(header)), true
+	for row := range rows {
+		isEmpty = false
+		for i, text := range row {
+			if text != "" {
+				widths[i] = max(widths[i], width(header[i]), width(cell(text)))
+			}
+		}
+	}
+	if isEmpty {
 		return
 	}
 	p.paragraph()
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows[1:] {
-		for i, text := range row {
-			if text != "" {
-				widths[i] = max(widths[i], width(rows[0][i]), width(cell(text)))
-			}
-		}
+	p.row(header, widths)
+	for row := range rows {
+		p.row(row, widths)
 	}
-	for n, row := range rows {
-		padding := 0
-		for i, text := range row {
-			if widths[i] == 0 {
-				continue
-			}
-			if n > 0 {
-				text = cell(text)
-			}
-			p.w.WriteString(strings.Repeat(" ", padding) + text)
-			padding = widths[i] - width(text) + 2
+}
+
+func (p *page) row(cells []string, widths []int) {
+	padding := 0
+	for i, text := range cells {
+		if widths[i] == 0 {
+			continue
 		}
-		p.w.WriteByte('\n')
+		text = cell(text)
+		p.w.WriteString(strings.Repeat(" ", padding) + text)
+		padding = widths[i] - width(text) + 2
 	}
+	p.w.WriteByte('\n')
 }
 
 // cell returns text as it is, or in Go's quotes if it could be misread.
@@ -132,25 +142,49 @@ var (
 	parameterPassword = regexp.MustCompile(`([?&]password=).*"`)
 )
 
-// message returns an error as one line for a terminal. Errors quote names, and a name may be a misplaced
-// URL, so it hides the password of a quoted URL. The URLs in Connect's advice are not quoted.
-func message(err error) string {
-	return escape(quotedText.ReplaceAllStringFunc(err.Error(), func(name string) string {
+// message returns an error as one line for a terminal.
+func message(err error) string { return escape(hidePasswords(err.Error())) }
+
+// hidePasswords hides the password of each quoted URL. Errors and hints quote names, and a name may be a
+// misplaced URL. The URLs in Connect's advice are not quoted, so they stay whole.
+func hidePasswords(text string) string {
+	return quotedText.ReplaceAllStringFunc(text, func(name string) string {
 		return parameterPassword.ReplaceAllString(urlPassword.ReplaceAllString(name, "${1}xxxxx@"), `${1}xxxxx"`)
-	}))
+	})
 }
 
-// writeJSON writes one document. It also escapes the control characters that JSON allows.
+// A jsonStreamer is a document that is too large to encode at once.
+type jsonStreamer interface {
+	streamJSON(*bufio.Writer) error
+}
+
+// writeJSON writes one document.
 func writeJSON(w io.Writer, value any) error {
-	var document strings.Builder
+	out := bufio.NewWriter(w)
+	var err error
+	if streamer, ok := value.(jsonStreamer); ok {
+		err = streamer.streamJSON(out)
+	} else {
+		err = encodeJSON(out, value, "")
+	}
+	if err != nil {
+		return err
+	}
+	out.WriteByte('\n')
+	return out.Flush()
+}
+
+// encodeJSON writes a value whose lines after the first begin with indent. It also escapes the control
+// characters that JSON allows.
+func encodeJSON(out *bufio.Writer, value any, indent string) error {
+	var document bytes.Buffer
 	encoder := json.NewEncoder(&document)
 	encoder.SetEscapeHTML(false)
-	encoder.SetIndent("", "  ")
+	encoder.SetIndent(indent, "  ")
 	if err := encoder.Encode(value); err != nil {
 		return err
 	}
-	out := bufio.NewWriter(w)
-	for _, r := range document.String() {
+	for _, r := range strings.TrimSuffix(document.String(), "\n") {
 		if unicode.IsGraphic(r) || r == '\n' {
 			out.WriteRune(r)
 			continue
@@ -159,7 +193,7 @@ func writeJSON(w io.Writer, value any) error {
 			fmt.Fprintf(out, `\u%04x`, unit)
 		}
 	}
-	return out.Flush()
+	return nil
 }
 
 func number[T int | int64](n T) string { return strconv.FormatInt(int64(n), 10) }

@@ -79,20 +79,27 @@ var symptoms = map[string]symptom{
 	"A customer gets 429": func(t *testing.T, c redis.UniversalClient) func(string) {
 		must := redistest.Must[*ratelimit.Limiter](t)
 		api := must(ratelimit.NewTokenBucket(c, "api", ratelimit.PerHour(20), &ratelimit.Options{Timeout: patient}))
-		plan := must(ratelimit.NewRules(c, "plan", []ratelimit.Rule{
+		const network = "2001:db8:1:2::/64"
+		for _, key := range []string{network, "user42", network + ":x"} {
+			exhaust(t, api, key, 20)
+		}
+		return func(string) {
+			require.True(t, peek(t, api, network).Allowed)
+			require.False(t, peek(t, api, network+":x").Allowed)
+		}
+	},
+	"Everybody is rate limited": func(t *testing.T, c redis.UniversalClient) func(string) {
+		plan := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewRules(c, "plan", []ratelimit.Rule{
 			{Name: "hour", Limit: ratelimit.PerHour(100)}, {Name: "month", Limit: ratelimit.Monthly(5000, nil)},
 		}, &ratelimit.Options{Timeout: patient, BlockFor: time.Hour}))
-		for _, key := range []string{"user42", "user420", "user42:x"} {
-			exhaust(t, api, key, 20)
+		keys := []string{"user42", "user420", "user42:x"}
+		for _, key := range keys {
 			exhaust(t, plan, key, 100)
 		}
 		return func(string) {
-			for _, l := range []*ratelimit.Limiter{api, plan} {
-				require.True(t, peek(t, l, "user42").Allowed)
-				require.False(t, peek(t, l, "user420").Allowed)
-				require.False(t, peek(t, l, "user42:x").Allowed)
+			for _, key := range keys {
+				require.Equal(t, 100, peek(t, plan, key).Remaining)
 			}
-			require.Equal(t, 4900, peek(t, plan, "user42").Rules[1].Remaining, "the monthly usage is kept")
 		}
 	},
 	"An account is compromised": func(t *testing.T, c redis.UniversalClient) func(string) {
@@ -113,11 +120,12 @@ var symptoms = map[string]symptom{
 		admin := logIn(t, admins, "1")
 		return func(string) {
 			requireLoggedIn(t, false, store, sessions...)
-			requireLoggedIn(t, true, admins, admin)
+			requireLoggedIn(t, false, admins, admin)
 		}
 	},
 	"A job is stuck": func(t *testing.T, c redis.UniversalClient) func(string) {
 		worker3, worker7 := newLocker(t, c, lock.Options{Label: "worker-3:4711"}), newLocker(t, c, lock.Options{Label: "worker-7:2208"})
+		require.NoError(t, c.Set(t.Context(), "lock:migration", "by hand", 0).Err())
 		stuck := redistest.Must[*lock.Lease](t)(worker3.Mutex("import").Lock(t.Context()))
 		next, nightly := make(chan error, 1), worker7.Once("nightly-report", 48*time.Hour)
 		go func() { _, err := worker7.Mutex("import").Lock(t.Context()); next <- err }()
@@ -153,7 +161,6 @@ var symptoms = map[string]symptom{
 	},
 	"Redis fills up": func(t *testing.T, c redis.UniversalClient) func(string) {
 		require.NoError(t, c.Set(t.Context(), "cache:catalog", strings.Repeat("x", 3<<20), 0).Err())
-		require.NoError(t, c.Set(t.Context(), "lock:migration", "by hand", 0).Err())
 		return func(output string) {
 			require.Regexp(t, `LARGEST KEYS\n3\.\d MiB +cache:catalog\n`, output)
 			require.Regexp(t, `MISSING TTL\n\d+ B +lock:migration\n$`, output)

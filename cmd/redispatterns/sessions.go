@@ -22,12 +22,18 @@ Store's UserField; a Store without one does not index its sessions.`,
 	prefix:  optionsPrefix(sessionfmt.DefaultPrefix),
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
 		found, err := in.ListSessions(ctx, r.prefix, r.args[0], r.data)
-		return report{found, func(p *page) {
+		others, err := findOtherStores(ctx, in, r, err)
+		result := struct {
+			inspect.UserSessions
+			otherStores
+		}{found, others}
+		return report{json: result, text: func(p *page) {
 			rows := [][]string{{"ID", "CREATED", "LAST SEEN", "EXPIRES", "DATA"}}
 			for _, s := range found.Sessions {
 				rows = append(rows, []string{s.ID, timestamp(s.Created), timestamp(s.LastSeen), timestamp(s.Expires), fields(s.Data)})
 			}
 			p.table(rows)
+			others.print(p)
 		}}, err
 	},
 }
@@ -45,10 +51,15 @@ var sessionsEnd = command{
 	name: "sessions end", args: []string{"USER"},
 	summary: "log out a user, or everybody with -all",
 	details: `Logs a user out of all devices, as Store.EndAll does. It writes the revocation
-record even if it finds no session. With -all instead of USER, it ends every
-session that has exactly this prefix.`,
+record even if it finds no session.
+
+With -all instead of USER, it ends every session of the Store with exactly this
+prefix, and names the Stores that remain. Add -every-store to end those too,
+including the Stores of other applications in the same database. To confirm,
+repeat the command without -apply: it counts the sessions that exist.`,
 	example: "42 -apply",
-	flags:   []string{"all", "apply"},
+	flags:   []string{"all", "every-store", "apply"},
+	all:     "end every session of one Store; stands in for USER",
 	prefix:  optionsPrefix(sessionfmt.DefaultPrefix),
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
 		if r.all {
@@ -60,26 +71,85 @@ session that has exactly this prefix.`,
 		} else if errors.Is(err, inspect.ErrNotFound) {
 			err = fmt.Errorf("%w; -apply would write the revocation record all the same", err)
 		}
-		return report{logout, func(p *page) {
+		others, err := findOtherStores(ctx, in, r, err)
+		result := struct {
+			inspect.Logout
+			otherStores
+		}{logout, others}
+		return report{json: result, text: func(p *page) {
 			rows := [][]string{{"ID"}}
 			for _, id := range logout.IDs {
 				rows = append(rows, []string{id})
 			}
 			p.table(rows)
 			p.outcome(logout.Applied, "Ended", "end", "%s of user %q", count(len(logout.IDs), "session"), logout.User)
+			others.print(p)
 		}}, err
 	},
 }
 
+// otherStores says where else a user has sessions.
+type otherStores struct {
+	Prefixes inspect.PrefixList `json:"other_stores,omitempty"`
+	Error    string             `json:"other_stores_error,omitempty"`
+}
+
+// findOtherStores searches after a command for one user, and adds the result to its error if that is "not found".
+// A failed search does not fail the command, whose own work is done.
+func findOtherStores(ctx context.Context, in *inspect.Inspector, r request, commandErr error) (otherStores, error) {
+	if commandErr != nil && !errors.Is(commandErr, inspect.ErrNotFound) {
+		return otherStores{}, commandErr
+	}
+	prefixes, err := in.OtherStoresOf(ctx, r.prefix, r.args[0])
+	others := otherStores{Prefixes: prefixes}
+	if err != nil {
+		others.Error = message(err)
+	}
+	if commandErr != nil {
+		for _, prefix := range prefixes {
+			commandErr = fmt.Errorf("%w; the user has sessions under -prefix %q", commandErr, prefix)
+		}
+	}
+	return others, commandErr
+}
+
+func (o otherStores) print(p *page) {
+	p.sayEach(o.Prefixes, "The user has sessions in another Store: repeat this with -prefix %q.")
+	if o.Error != "" {
+		p.say("Other Stores need a call with their -prefix. The search for them failed: %s", o.Error)
+	}
+}
+
 func endEverybody(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-	logout, err := in.EndAllSessions(ctx, r.prefix, r.apply)
+	end, prefix, scope := in.EndAllSessions, r.prefix, fmt.Sprintf("with the prefix %q", r.prefix)
+	switch {
+	case r.everyStore && r.given["prefix"]:
+		end, scope = in.EndEveryStore, fmt.Sprintf("in every Store under %q", r.prefix)
+	case r.everyStore:
+		end, prefix, scope = in.EndEveryStore, "", "in every Store"
+	}
+	logout, err := end(ctx, prefix, r.apply)
 	if err != nil && r.apply {
 		err = fmt.Errorf("after ending %s: %w", count(logout.Sessions, "session"), err)
 	}
-	return report{logout, func(p *page) {
-		p.outcome(logout.Applied, "Ended", "end", "%s with the prefix %q", count(logout.Sessions, "session"), r.prefix)
-		for _, prefix := range logout.Spared {
-			p.say("The sessions of another Store remain: repeat this with -prefix %q.", prefix)
+	return report{json: logout, needsHints: logout.Sessions == 0 || r.everyStore, text: func(p *page) {
+		rows := [][]string{{"STORE"}}
+		for _, store := range logout.Stores {
+			rows = append(rows, []string{store})
+		}
+		if logout.Stores.IsFull() {
+			rows = append(rows, []string{"..."})
+		}
+		p.table(rows)
+		p.outcome(logout.Applied, "Ended", "end", "%s %s", count(logout.Sessions, "session"), scope)
+		const remains = "The sessions of another Store remain: repeat this with -prefix %q."
+		p.sayEach(logout.Spared, remains)
+		p.sayEach(logout.Elsewhere, remains)
+		if len(logout.Spared)+len(logout.Elsewhere) > 0 {
+			p.say("To end the sessions of all Stores at once, use -all -every-store without -prefix.")
+		}
+		if logout.Unreadable {
+			p.say("The ACL hides other keys that are named like sessions. Another Store may remain: grant its keys, and pass its -prefix.")
 		}
 	}}, err
 }

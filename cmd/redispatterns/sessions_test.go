@@ -1,7 +1,6 @@
 package main
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,9 +15,9 @@ func TestSessions(t *testing.T) {
 	store, admins := newStore(t, c, ""), newStore(t, c, "session:admin:")
 	user, admin := logIn(t, store, "42"), logIn(t, admins, "42")
 
-	require.Regexp(t, `^ID +CREATED +LAST SEEN +EXPIRES\n`+user.ID+`(  \S+Z){3}\n$`, o.text("sessions list 42"))
-	require.True(t, strings.HasSuffix(o.text("sessions list 42 -data"), `  role="admin" user_id="42"`+"\n"))
-	require.NotContains(t, o.text("sessions list 42 -json"), "admin")
+	require.Regexp(t, `^ID +CREATED +LAST SEEN +EXPIRES\n`+user.ID+`(  \S+Z){3}\n\n.*-prefix "session:admin:"\.\n$`, o.text("sessions list 42"))
+	require.Contains(t, o.text("sessions list 42 -data"), `  role="admin" user_id="42"`+"\n")
+	require.NotContains(t, o.text("sessions list 42 -json"), "role")
 	listed := decoded[inspect.UserSessions](o, "sessions list 42 -data -prefix session:admin:").Sessions
 	require.Len(t, listed, 1)
 	require.Equal(t, admin.ID, listed[0].ID)
@@ -30,7 +29,7 @@ func TestSessions(t *testing.T) {
 	require.Contains(t, o.expect(exitNotFound, "sessions end 7 -apply").stderr, "the revocation record was written")
 	require.EqualValues(t, 1, c.Exists(t.Context(), record).Val())
 
-	require.Equal(t, "Ended 1 session with the prefix \"session:admin:\".\n", o.text("sessions end -all -prefix session:admin: -apply"))
+	require.Contains(t, o.text("sessions end -all -prefix session:admin: -apply"), "Ended 1 session with the prefix \"session:admin:\".\n")
 	requireLoggedIn(t, false, admins, admin)
 	require.Equal(t, inspect.Logout{User: "42", IDs: []string{user.ID}, Applied: true}, decoded[inspect.Logout](o, "sessions end 42 -apply"))
 	requireLoggedIn(t, false, store, user)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 )
@@ -12,17 +13,20 @@ var usageCommand = command{
 	summary: "show what fills Redis, and keys that lack a TTL",
 	details: `Counts the keys and estimates the memory of each package. Also lists the largest
 prefixes and keys, and keys that should have a TTL but have none. Keys with a
-prefix of your own count as "other".`,
+prefix of your own count as "other".
+
+With -prefix it goes one level deeper: -prefix session: shows each Store, and
+-prefix lock: shows each Once.`,
 	example: "-url redis://localhost:6379",
 	flags:   []string{"namespace"},
 	prefix:  prefixFlag{usage: "measure only the keys that begin with this `PREFIX`"},
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
 		usage, err := in.Usage(ctx, r.prefix, r.namespace)
-		return report{usage, func(p *page) { printUsage(p, usage) }}, err
+		return report{json: usage, text: func(p *page) { printUsage(p, usage, r.prefix) }}, err
 	},
 }
 
-func printUsage(p *page, usage inspect.Usage) {
+func printUsage(p *page, usage inspect.Usage, prefix string) {
 	rows := [][]string{{"PACKAGE", "KEYS", "MEMORY", "MISSING TTL"}}
 	for _, u := range usage.Packages {
 		rows = append(rows, []string{u.Package, number(u.Keys), size(u.Bytes), number(u.WithoutTTL)})
@@ -33,6 +37,12 @@ func printUsage(p *page, usage inspect.Usage) {
 		rows = append(rows, []string{u.Prefix, number(u.Keys), size(u.Bytes)})
 	}
 	p.table(rows)
+	if usage.MorePrefixes > 0 {
+		p.say("Smaller prefixes are not listed (%d): measure one with -prefix.", usage.MorePrefixes)
+	}
+	if prefix != "" && !slices.ContainsFunc(usage.Packages, func(u inspect.PackageUsage) bool { return u.Keys > 0 }) {
+		p.say("No key begins with %q: omit -prefix to measure all keys.", prefix)
+	}
 	p.table(keyRows("LARGEST KEYS", usage.Largest))
 	p.table(keyRows("MISSING TTL", usage.WithoutTTL))
 	for _, db := range usage.OtherDatabases {

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,27 +84,87 @@ func (in *Inspector) namedBoard(prefix, name string) (namedBoard, error) {
 // whole returns the part that is the board itself.
 func (b namedBoard) whole() boardfmt.Key { return boardfmt.Key{Prefix: b.prefix, Board: b.key} }
 
-// pattern matches the windows and the shards of b, and other keys too.
-func (b namedBoard) pattern() string {
-	return keyscan.Escape(b.prefix) + "*~*" + keyscan.Escape(b.name) + "*"
+// A BoardName is the name and the Options.Prefix with which an application opens a board. The key
+// "ranking:eu:game" can be the board "eu:game" with the prefix "ranking:", or "game" with "ranking:eu:". Only
+// its windows, shards and companions show which.
+type BoardName struct {
+	Name   string `json:"name"`
+	Prefix string `json:"prefix"` // empty for NoPrefix
 }
 
-// checkPrefix returns an error if one of the keys shows that the application opens b with a longer prefix.
-// Its windows and companions would be missed.
-func (b namedBoard) checkPrefix(keys []string) error {
-	for _, key := range keys {
-		longer, _, _ := strings.Cut(key, "~")
-		name, ok := strings.CutPrefix(b.key, longer)
-		if !ok || len(longer) <= len(b.prefix) {
-			continue
-		}
-		part, _ := boardfmt.Parse(key, longer)
-		companion := func(role string) string { return boardfmt.KeysOf(longer, b.key).Companion(boardfmt.Window{}, role) }
-		if (part.Board == b.key && part.Window.Kind != "") || key == companion(boardfmt.Scores) || key == companion(boardfmt.TiePrefixes) {
-			return fmt.Errorf("this is the board %q with the prefix %q: pass these", name, longer)
+func (n BoardName) String() string {
+	return fmt.Sprintf("the name %q with -prefix %q", n.Name, n.Prefix)
+}
+
+// A boardSurvey is what a scan has found of a board.
+type boardSurvey struct {
+	sizes     map[boardfmt.Key]int // members of the board, its windows and its shards
+	confirmed bool                 // whether a key shows that the operator has the right prefix
+	other     *BoardName           // another name that a key shows for the same board
+}
+
+func (s boardSurvey) isMisnamed() bool { return s.other != nil && !s.confirmed }
+
+// explain adds the board's other name to an error.
+func (s boardSurvey) explain(err error) error {
+	if s.other == nil {
+		return err
+	}
+	return fmt.Errorf("%w; try %s", err, s.other)
+}
+
+// survey scans for the keys of b under any prefix, and changes nothing.
+func (b namedBoard) survey(ctx context.Context) (s boardSurvey, err error) {
+	for range maxPasses {
+		s, err = b.surveyOnce(ctx)
+		if !errors.Is(err, keyscan.ErrFailover) {
+			break
 		}
 	}
-	return nil
+	return s, err
+}
+
+func (b namedBoard) surveyOnce(ctx context.Context) (boardSurvey, error) {
+	s := boardSurvey{sizes: map[boardfmt.Key]int{}}
+	// A shard's key has only the name, which under a longer prefix is the end of b.name.
+	lastWord := b.name[strings.LastIndexByte(b.name, ':')+1:]
+	err := b.in.scan(ctx, "*~*"+keyscan.Escape(lastWord)+"*", func(keys []string) error {
+		for _, key := range keys {
+			switch name, ok := b.nameShownBy(key); {
+			// A board with NoPrefix whose name begins with "ranking:" has the keys of one with that prefix.
+			case ok && (name.Name == b.name || name.Prefix == b.prefix):
+				s.confirmed = true
+			case ok:
+				s.other = &name
+			}
+		}
+		return b.in.measureBoards(ctx, b.own(keys), s.sizes)
+	})
+	if err != nil {
+		return s, err
+	}
+	return s, b.in.measureBoards(ctx, []boardfmt.Key{b.whole()}, s.sizes)
+}
+
+// nameShownBy returns the name of the board that is stored under b.key, if key is one of its windows, shards
+// or companions.
+func (b namedBoard) nameShownBy(key string) (_ BoardName, ok bool) {
+	prefix, _, _ := strings.Cut(key, "~")
+	if strings.HasPrefix(key, b.prefix+"~") { // The prefix itself may contain a ~.
+		prefix = b.prefix
+	}
+	part, _ := boardfmt.Parse(key, prefix)
+	isPart := part.Board == b.key && (part.Window.Kind != "" || part.Shards > 0)
+	isCompanion := slices.ContainsFunc([]string{boardfmt.Scores, boardfmt.TiePrefixes, "removals"}, func(role string) bool {
+		return key == boardfmt.KeysOf(prefix, b.key).Companion(boardfmt.Window{}, role)
+	})
+	if prefix == "" || (!isPart && !isCompanion) {
+		return BoardName{}, false
+	}
+	if name, hasPrefix := strings.CutPrefix(b.key, prefix); hasPrefix {
+		return BoardName{name, prefix}, true
+	}
+	return BoardName{Name: b.key}, true
 }
 
 // own returns those of the keys that are windows or shards of b.

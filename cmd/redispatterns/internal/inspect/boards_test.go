@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -63,10 +64,15 @@ func onBoardServers(t *testing.T, test func(t *testing.T, in *inspect.Inspector,
 	})
 }
 
+func listedBoards(t *testing.T, in *inspect.Inspector, prefix string) []inspect.Board {
+	t.Helper()
+	return slices.Collect(redistest.Must[inspect.BoardList](t)(in.ListBoards(t.Context(), prefix)).All())
+}
+
 func TestListBoards(t *testing.T) {
 	onBoardServers(t, func(t *testing.T, in *inspect.Inspector, prefix string) {
 		c, ctx := in.Client, t.Context()
-		require.Equal(t, []inspect.Board{}, redistest.Must[[]inspect.Board](t)(in.ListBoards(ctx, prefix)))
+		require.Empty(t, listedBoards(t, in, prefix))
 
 		dense := &ranking.Options{Prefix: prefix, Ties: ranking.Dense}
 		b := fillBoard[*ranking.Leaderboard](t)(ranking.New(c, "game", dense))
@@ -84,7 +90,7 @@ func TestListBoards(t *testing.T) {
 			}},
 			{Name: "world", Members: 4, Shards: 8},
 			{Name: "{cup}:a}b", Windows: []inspect.BoardWindow{{Period: "monthly", Label: "2026-08", Members: 4}}},
-		}, redistest.Must[[]inspect.Board](t)(in.ListBoards(ctx, prefix)))
+		}, listedBoards(t, in, prefix))
 		_, err := in.ListBoards(ctx, "")
 		require.ErrorContains(t, err, "the prefix is empty")
 	})
@@ -202,7 +208,7 @@ func TestBoardWithoutPrefix(t *testing.T) {
 		{Name: "game", NoPrefix: true, Members: 3, Windows: []inspect.BoardWindow{{Period: "daily", Label: "2026-08-09", Members: 3}}},
 		{Name: "game", Members: 4, Windows: []inspect.BoardWindow{{Period: "daily", Label: "2026-08-09", Members: 4}}},
 		{Name: "game", Members: 4, Shards: 2},
-	}, redistest.Must[[]inspect.Board](t)(in.ListBoards(ctx, "ranking:")))
+	}, listedBoards(t, in, "ranking:"))
 }
 
 // In Adelaide, the hour that contains the turn of the year in UTC can be stored as two windows.
@@ -229,7 +235,7 @@ func TestReadingBoardsWritesNothing(t *testing.T) {
 	network := s.Network(t)
 	network.Begin(redistest.ReadOnly)
 	in := &inspect.Inspector{Client: network.Client(t)}
-	redistest.Must[[]inspect.Board](t)(in.ListBoards(ctx, prefix))
+	listedBoards(t, in, prefix)
 	for _, name := range []string{"game", "world"} {
 		redistest.Must[inspect.BoardTop](t)(in.TopOfBoard(ctx, prefix, name, inspect.TopQuery{N: 10}))
 		redistest.Must[inspect.BoardRemoval](t)(in.RemoveFromBoard(ctx, prefix, name, "zoe", false))

@@ -7,6 +7,7 @@
 //   - Reading writes nothing and renews nothing. A method that can change data does so only if its
 //     argument apply is true, and otherwise returns what it would do.
 //   - Names are literal. A pattern only narrows a scan, and each key that it finds is parsed.
+//   - A result says what it has left out, so that the command can name the flag that reaches it.
 //   - No command is unbounded, and a scan keeps only what it reports.
 //   - No result or error contains a session's secret or a lock's token.
 //   - Data is changed through the packages' own calls where they exist.
@@ -18,6 +19,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -36,7 +39,12 @@ const (
 	// maxPasses limits the scans of one operation, in case the application recreates keys as fast as
 	// they are removed, or servers keep failing over.
 	maxPasses = 10
+
+	// maxListedPrefixes limits a PrefixList.
+	maxListedPrefixes = 20
 )
+
+var errKeysLeft = fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
 
 // An Inspector looks at one Redis: a server, a Sentinel group or a Cluster.
 type Inspector struct {
@@ -49,6 +57,9 @@ type Inspector struct {
 // pipeline sends idempotent commands in one round trip; key selects the server whose failures count. A
 // missing key or one of another type is no failure: its command keeps the error, and has the zero value.
 func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmder) error {
+	if len(cmds) == 0 {
+		return nil
+	}
 	client, err := rediscall.NewClient(in.Client, timeout)
 	if err != nil {
 		return err
@@ -58,14 +69,22 @@ func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmd
 			return struct{}{}, err
 		}
 		for _, cmd := range cmds {
-			if err := cmd.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
-				return struct{}{}, err
+			if isFailure(cmd.Err()) {
+				return struct{}{}, cmd.Err()
 			}
 		}
 		return struct{}{}, nil
 	})
 	return err
 }
+
+// isFailure reports whether the error of a command means more than a missing key or one of another type.
+func isFailure(err error) bool {
+	return err != nil && !errors.Is(err, redis.Nil) && !redis.HasErrorPrefix(err, "WRONGTYPE")
+}
+
+// isDenied reports whether the ACL has refused a command.
+func isDenied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 
 // scan calls visit with the keys that match a glob pattern, a page at a time. A key can come twice.
 // After a failover the scan fails, because visit may have counted what it would see again.
@@ -100,5 +119,20 @@ func (in *Inspector) sweep(ctx context.Context, pattern string, change func(keys
 			return err
 		}
 	}
-	return fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
+	return errKeysLeft
+}
+
+// A PrefixList is a sorted list of the prefixes that a result leaves out. It keeps only the first that it meets.
+type PrefixList []string
+
+// IsFull reports whether the list may have dropped prefixes.
+func (l PrefixList) IsFull() bool { return len(l) == maxListedPrefixes }
+
+func (l PrefixList) wouldAdd(prefix string) bool { return !l.IsFull() && !slices.Contains(l, prefix) }
+
+func (l *PrefixList) add(prefix string) {
+	if l.wouldAdd(prefix) {
+		*l = append(*l, strings.Clone(prefix))
+		slices.Sort(*l)
+	}
 }

@@ -20,6 +20,7 @@ type Limit struct {
 	Now          time.Time    `json:"now"` // It is the time of Redis.
 	BlockedUntil time.Time    `json:"blocked_until,omitzero"`
 	States       []LimitState `json:"states"`
+	Spared       []string     `json:"spared,omitempty"` // rules whose counts the reset of another rule has left
 }
 
 // A LimitState is the count of one algorithm, period and rule, or of one fixed window.
@@ -129,9 +130,17 @@ func resetRule(ctx context.Context, r *limitReader, rule string, apply bool) err
 	if _, err := r.read(ctx, r.mainKey(), r.companion(limitfmt.RulesKind)); err != nil {
 		return err
 	}
+	for _, s := range r.States {
+		if s.Rule != rule && s.Rule != "" {
+			r.Spared = append(r.Spared, s.Rule)
+		}
+	}
+	slices.Sort(r.Spared)
+	r.Spared = slices.Compact(r.Spared)
 	r.States = slices.DeleteFunc(r.States, func(s LimitState) bool { return s.Rule != rule })
 	if len(r.States) == 0 {
-		return fmt.Errorf("counts of the rule %q for the key %q: %w", rule, r.Key, ErrNotFound)
+		return fmt.Errorf("counts of the rule %q for the key %q: %w; the key has counts of the rules %q, and a reset without -rule forgets all counts",
+			rule, r.Key, ErrNotFound, r.Spared)
 	}
 	if !apply {
 		return nil

@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -44,6 +43,14 @@ func (in *Inspector) newLimitReader(ctx context.Context, prefix, key string) (*l
 	return r, err
 }
 
+// withPrefix returns an empty reader of the same key in another limiter.
+func (r *limitReader) withPrefix(prefix string) *limitReader {
+	return &limitReader{
+		Limit: Limit{Key: r.Key, Now: r.Now, States: []LimitState{}}, client: r.client, clock: r.clock,
+		prefix: prefix, stored: limitfmt.StoredKey(prefix, r.Key), seen: map[string]bool{},
+	}
+}
+
 func (r *limitReader) now(ctx context.Context) (time.Time, error) {
 	now, err := r.clock.Now(ctx, r.mainKey())
 	return now.UTC().Truncate(time.Microsecond), err
@@ -62,13 +69,11 @@ func (r *limitReader) pattern() string {
 	return keyscan.Escape(r.prefix) + "*" + keyscan.Escape(r.stored) + "*"
 }
 
-// isLaterWindow reports whether key is a fixed window of less than a day that begins after r.Now. Such
-// labels are times in UTC, which sort as text.
+// isLaterWindow reports whether key is a fixed window that begins after r.Now.
 func (r *limitReader) isLaterWindow(key string) bool {
-	label, ok := limitfmt.WindowLabel(key, r.prefix, r.stored)
-	start, _, _ := strings.Cut(label, "/")
-	hasHour := ok && strings.IndexByte(start, 'T') == len(time.DateOnly)
-	return hasHour && start > r.Now.Format("2006-01-02T15:04:05.000000")
+	label, isWindow := limitfmt.WindowLabel(key, r.prefix, r.stored)
+	start, _, hasBounds := windowBounds(label)
+	return isWindow && hasBounds && start.After(r.Now)
 }
 
 // send sends commands for one key, which may be repeated.
@@ -117,6 +122,7 @@ func (r *limitReader) readKey(ctx context.Context, key string) (states []LimitSt
 	}
 	label, isWindow := limitfmt.WindowLabel(key, r.prefix, r.stored)
 	switch {
+	case isWindow && windowHasEnded(label, expires, now): // It no longer counts, and expires within seconds.
 	case kind.Val() == "string":
 		value := redis.NewStringCmd(ctx, "getrange", key, 0, limitfmt.MaxState)
 		if err = r.send(ctx, key, value); err != nil {

@@ -40,20 +40,46 @@ const (
 	LockOnce      LockKind = "once"
 )
 
+// A LockList is the result of Locks.
+type LockList struct {
+	Locks []Lock `json:"locks"`
+
+	// OtherPrefixes are longer prefixes of other Lockers. Locks lacks their labels, waiters and Once work.
+	OtherPrefixes PrefixList `json:"other_prefixes,omitempty"`
+
+	// Skipped counts the keys that are named like locks but hold something else. Each blocks a mutex of its name.
+	Skipped int `json:"skipped,omitempty"`
+}
+
 // Locks returns the held locks and the running work with the given prefix, ordered by name.
-func (in *Inspector) Locks(ctx context.Context, prefix string) ([]Lock, error) {
+func (in *Inspector) Locks(ctx context.Context, prefix string) (LockList, error) {
 	if prefix == "" {
-		return nil, errors.New("the prefix is empty: without one, locks cannot be told from other keys")
+		return LockList{}, errors.New("the prefix is empty: without one, locks cannot be told from other keys")
 	}
 	if err := rediskey.CheckPrefix(prefix); err != nil {
-		return nil, err
+		return LockList{}, err
 	}
-	locks := []Lock{}
-	err := in.scan(ctx, keyscan.Escape(prefix)+"*", func(keys []string) error {
+	return in.listLocks(ctx, prefix, "")
+}
+
+// RunningWork returns the running work of a Once. The name may be followed by a colon and an ID.
+func (in *Inspector) RunningWork(ctx context.Context, prefix, name string) ([]Lock, error) {
+	list, err := in.listLocks(ctx, prefix, lockfmt.OncePrefix+name)
+	return slices.DeleteFunc(list.Locks, func(l Lock) bool { return l.Name != name && l.Name+":"+l.ID != name }), err
+}
+
+// listLocks lists the locks whose keys continue with start after the prefix.
+func (in *Inspector) listLocks(ctx context.Context, prefix, start string) (LockList, error) {
+	list := LockList{Locks: []Lock{}}
+	err := in.scan(ctx, keyscan.Escape(prefix+start)+"*", func(keys []string) error {
 		var names []string
 		for _, key := range keys {
 			name := strings.TrimPrefix(key, prefix)
-			if _, _, isOnce := lockfmt.ParseOnce(name); isOnce || rediskey.CheckName(name) == nil {
+			_, _, isOnce := lockfmt.ParseOnce(name)
+			if at := lockCompanion.FindStringIndex(name); at != nil && at[0] > 0 {
+				list.OtherPrefixes.add(prefix + name[:at[0]])
+			}
+			if isOnce || rediskey.CheckName(name) == nil {
 				names = append(names, name)
 			}
 		}
@@ -61,51 +87,71 @@ func (in *Inspector) Locks(ctx context.Context, prefix string) ([]Lock, error) {
 		if err != nil {
 			return err
 		}
-		held, err := in.describeLocks(ctx, slices.DeleteFunc(stored, func(s storedLock) bool { return s.check() != nil }))
-		locks = append(locks, held...)
+		var held []storedLock
+		for _, s := range stored {
+			switch err := s.check(); {
+			case err == nil:
+				held = append(held, s)
+			case !errors.Is(err, ErrNotFound) && !lockCompanion.MatchString(s.name):
+				list.Skipped++
+			}
+		}
+		locks, err := in.describeLocks(ctx, held)
+		list.Locks = append(list.Locks, locks...)
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return LockList{}, err
 	}
 	compare := func(a, b Lock) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) }
-	slices.SortFunc(locks, compare)
-	return slices.CompactFunc(locks, func(a, b Lock) bool { return compare(a, b) == 0 }), nil
+	slices.SortFunc(list.Locks, compare)
+	list.Locks = slices.CompactFunc(list.Locks, func(a, b Lock) bool { return compare(a, b) == 0 })
+	return list, nil
 }
 
 // Lock returns the lock with the given name. An empty prefix stands for lock.Options.NoPrefix. The
 // error wraps ErrNotFound if the lock is free, but not if its key holds something else.
 func (in *Inspector) Lock(ctx context.Context, prefix, name string) (Lock, error) {
+	held, _, err := in.heldLock(ctx, prefix, name)
+	return held, err
+}
+
+func (in *Inspector) heldLock(ctx context.Context, prefix, name string) (Lock, storedLock, error) {
 	if err := cmp.Or(rediskey.CheckPrefix(prefix), rediskey.CheckName(name)); err != nil {
-		return Lock{}, err
+		return Lock{}, storedLock{}, err
 	}
 	stored, err := in.readLocks(ctx, prefix, []string{name})
 	if err != nil {
-		return Lock{}, err
+		return Lock{}, storedLock{}, err
 	}
 	if err := stored[0].check(); err != nil {
-		return Lock{}, err
+		return Lock{}, storedLock{}, err
 	}
-	held, err := in.describeLocks(ctx, stored)
+	s, err := in.withLockerPrefix(ctx, stored[0])
 	if err != nil {
-		return Lock{}, err
+		return Lock{}, s, err
 	}
-	return held[0], nil
+	held, err := in.describeLocks(ctx, []storedLock{s})
+	if err != nil {
+		return Lock{}, s, err
+	}
+	held[0].Name = name
+	return held[0], s, nil
 }
 
 // ReleaseLock takes a lock away from its holders, as Mutex.ForceUnlock does, and returns the lock as
-// it was. It fails where Lock does, so it never deletes a key that is no lock.
+// it was. It fails where Lock does, so it never deletes a key that is not a lock.
 func (in *Inspector) ReleaseLock(ctx context.Context, prefix, name string, apply bool) (Lock, error) {
-	held, err := in.Lock(ctx, prefix, name)
+	held, s, err := in.heldLock(ctx, prefix, name)
 	if err != nil || !apply {
 		return held, err
 	}
-	locks, err := lock.New(in.Client, &lock.Options{Prefix: prefix, NoPrefix: prefix == "", TTL: timeout})
+	locks, err := lock.New(in.Client, &lock.Options{Prefix: s.prefix, NoPrefix: s.prefix == "", TTL: timeout})
 	if err != nil {
 		return held, err
 	}
 	defer locks.Close()
-	return held, locks.Mutex(name).ForceUnlock(ctx)
+	return held, locks.Mutex(s.name).ForceUnlock(ctx)
 }
 
 // lockKey reports whether key belongs to a Locker with this prefix. Each such key has a TTL.
@@ -137,15 +183,17 @@ func (s storedLock) check() error {
 	key := s.prefix + s.name
 	_, isOurToken := lockfmt.LockerID(s.value)
 	isJSON := strings.IndexAny(s.value, "{[") == 0
-	mayBeForeignToken := len(s.value) <= maxLockValue && !isJSON && !otherThanLock.MatchString(key)
+	looksLikeToken := len(s.value) <= maxLockValue && !isJSON
+	// A string without a TTL blocks its mutex forever, whatever its value.
+	mayBeForeignLock := (looksLikeToken || s.pttl == noTTL) && !otherThanLock.MatchString(key)
 	switch {
 	case !s.isString:
 		return fmt.Errorf("the key %q is no lock: it is not a string", key)
-	case s.pttl == noTTL && s.prefix == "": // Below the prefix, such a key holds its lock for ever.
-		return fmt.Errorf("the key %q is no lock: it has no TTL", key)
-	case s.pttl == noKey || s.value == "":
-		return fmt.Errorf("lock %q: %w, so nobody holds it", s.name, ErrNotFound)
-	case !isOurToken && !s.isShared() && !mayBeForeignToken: // This includes finished work.
+	case s.pttl == noTTL && s.prefix == "":
+		return fmt.Errorf("the key %q is no lock: it has no TTL; if it is one, pass the start of the key as -prefix", key)
+	case s.pttl == noKey, s.value == "" && s.pttl != noTTL: // The second was acquired between the two reads.
+		return fmt.Errorf("lock %q: %w", s.name, ErrNotFound)
+	case !isOurToken && !s.isShared() && !mayBeForeignLock: // This includes finished work.
 		return fmt.Errorf("the key %q is no lock: its value is not a holder's token", key)
 	}
 	return nil

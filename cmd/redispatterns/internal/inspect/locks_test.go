@@ -41,7 +41,7 @@ func TestLocksAreListed(t *testing.T) {
 		in, locks := &inspect.Inspector{Client: c}, lockerWith(t, c, prefix)
 		none, err := in.Locks(ctx, prefix)
 		require.NoError(t, err)
-		require.Equal(t, []inspect.Lock{}, none)
+		require.Equal(t, []inspect.Lock{}, none.Locks)
 
 		order := must(locks.Mutex("order:{1}").Lock(ctx))
 		redistest.Must[int64](t)(order.Fence(ctx))
@@ -62,7 +62,7 @@ func TestLocksAreListed(t *testing.T) {
 
 		var got []inspect.Lock
 		redistest.Eventually(t, func() bool {
-			got = redistest.Must[[]inspect.Lock](t)(in.Locks(ctx, prefix))
+			got = redistest.Must[inspect.LockList](t)(in.Locks(ctx, prefix)).Locks
 			return len(got) == 4 && got[2].Waiters == 1 && got[2].Label != "" && got[3].Label != ""
 		}, "the waiter, the work and the label are there")
 		require.NotContains(t, string(redistest.Must[[]byte](t)(json.Marshal(got))), order.Token()[:18])

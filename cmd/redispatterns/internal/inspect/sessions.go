@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -16,7 +15,6 @@ import (
 	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
 	"github.com/redispatterns/redispatterns/internal/keyscan"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
-	"github.com/redispatterns/redispatterns/internal/topology"
 	"github.com/redispatterns/redispatterns/session"
 )
 
@@ -57,7 +55,12 @@ func (in *Inspector) ListSessions(ctx context.Context, prefix, user string, with
 	if err := checkSessionNames(prefix, user); err != nil {
 		return UserSessions{}, err
 	}
-	found, err := in.sessionsOf(ctx, prefix, user, withData)
+	found, err := in.sessionsOf(ctx, prefix, user)
+	if !withData {
+		for i := range found {
+			found[i].Data = nil
+		}
+	}
 	if err == nil && len(found) == 0 {
 		err = noSessions(user)
 	}
@@ -68,7 +71,7 @@ func noSessions(user string) error {
 	return fmt.Errorf("sessions of user %q: %w; only a Store with Options.UserField indexes sessions by user", user, ErrNotFound)
 }
 
-func (in *Inspector) sessionsOf(ctx context.Context, prefix, user string, withData bool) ([]Session, error) {
+func (in *Inspector) sessionsOf(ctx context.Context, prefix, user string) ([]Session, error) {
 	found := []Session{}
 	c, err := rediscall.NewClient(in.Client, timeout)
 	if err != nil {
@@ -79,12 +82,12 @@ func (in *Inspector) sessionsOf(ctx context.Context, prefix, user string, withDa
 		return found, err
 	}
 	err = addIndexedIDs(ctx, c, sessionfmt.Format1IndexKey(prefix, user), ids)
-	if err != nil && !redis.HasErrorPrefix(err, "WRONGTYPE") && !redis.HasErrorPrefix(err, "NOPERM") {
+	if isFailure(err) && !isDenied(err) { // The key of format 1 may belong to the application.
 		return found, err
 	}
 	for some := range slices.Chunk(slices.Collect(maps.Keys(ids)), sessionsPerRead) {
 		read, err := rediscall.Retry(ctx, c, prefix+some[0], func(ctx context.Context) ([]Session, error) {
-			return readSessions(ctx, c, prefix, user, some, withData)
+			return readSessions(ctx, c, prefix, user, some)
 		})
 		if err != nil {
 			return found, err
@@ -118,7 +121,7 @@ func addIndexedIDs(ctx context.Context, c *rediscall.Client, index string, ids m
 }
 
 // readSessions returns those of the given sessions that exist and belong to user.
-func readSessions(ctx context.Context, c *rediscall.Client, prefix, user string, ids []string, withData bool) ([]Session, error) {
+func readSessions(ctx context.Context, c *rediscall.Client, prefix, user string, ids []string) ([]Session, error) {
 	var cmds []redis.Cmder
 	for _, id := range ids {
 		cmds = append(cmds, redis.NewIntCmd(ctx, "pttl", prefix+id), redis.NewMapStringStringCmd(ctx, "hgetall", prefix+id))
@@ -140,10 +143,8 @@ func readSessions(ctx context.Context, c *rediscall.Client, prefix, user string,
 		if left >= 0 {
 			s.Expires = time.UnixMilli(time.Now().UnixMilli() + left).UTC()
 		}
-		if withData {
-			maps.DeleteFunc(hash, func(field, _ string) bool { return !sessionfmt.IsData(field) })
-			s.Data = hash
-		}
+		maps.DeleteFunc(hash, func(field, _ string) bool { return !sessionfmt.IsData(field) })
+		s.Data = hash
 		found = append(found, s)
 	}
 	return found, nil
@@ -175,7 +176,7 @@ func (in *Inspector) EndSessions(ctx context.Context, prefix, user string, apply
 		result.Applied = err == nil
 	} else {
 		var found []Session
-		found, err = in.sessionsOf(ctx, prefix, user, false)
+		found, err = in.sessionsOf(ctx, prefix, user)
 		for _, s := range found {
 			result.IDs = append(result.IDs, s.ID)
 		}
@@ -201,128 +202,28 @@ func (in *Inspector) callEndAll(ctx context.Context, prefix, user string, ended 
 	return store.EndAll(ctx, user)
 }
 
-// An EverybodyLogout is the result of EndAllSessions.
-type EverybodyLogout struct {
-	Sessions int  `json:"sessions"` // how many were ended, or would be
-	Applied  bool `json:"applied"`
-
-	// Spared lists the longer prefixes of other Stores that have sessions.
-	Spared []string `json:"spared,omitempty"`
-}
-
-// noteSpared adds the longer prefixes of those keys that are named like sessions.
-func (l *EverybodyLogout) noteSpared(prefix string, keys []string) {
-	const most = 20
-	for _, key := range keys {
-		other := key[:len(key)-sessionfmt.IDLen]
-		// Without the colon, the "prefix" could be the beginning of another library's secret.
-		isOther := other != prefix && strings.HasSuffix(other, ":") && sessionfmt.KindOf(key, prefix) == sessionfmt.Session
-		if isOther && len(l.Spared) < most && !slices.Contains(l.Spared, other) {
-			l.Spared = append(l.Spared, other)
-			slices.Sort(l.Spared)
+// OtherStoresOf returns the prefixes, apart from the given one, under which a user has sessions. It has to scan.
+func (in *Inspector) OtherStoresOf(ctx context.Context, prefix, user string) (PrefixList, error) {
+	var others PrefixList
+	index := sessionfmt.IndexKey("", user)
+	err := in.scan(ctx, "?*"+keyscan.Escape(index), func(keys []string) error {
+		for _, key := range keys {
+			other := strings.TrimSuffix(key, index)
+			// If the prefix has a hash tag, the revocation record ends like the index.
+			if other == prefix || strings.Contains(other, "~revoked:") || !others.wouldAdd(other) {
+				continue
+			}
+			found, err := in.sessionsOf(ctx, other, user)
+			switch {
+			case len(found) > 0, isDenied(err): // An index that the ACL hides probably has sessions.
+				others.add(other)
+			case isFailure(err):
+				return err
+			}
 		}
-	}
-}
-
-// EndAllSessions ends every session with exactly this prefix that began before the call, guests'
-// included. Indexes expire by themselves, and revocation records stay in force.
-func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bool) (EverybodyLogout, error) {
-	var result EverybodyLogout
-	if prefix == "" {
-		return result, errEmptySessionPrefix
-	}
-	isLater, err := in.laterThanNow(ctx)
-	if err != nil {
-		return result, err
-	}
-	pattern := keyscan.Escape(prefix) + "*" + sessionfmt.IDPattern
-	if !apply {
-		err = in.scan(ctx, pattern, func(keys []string) error {
-			result.noteSpared(prefix, keys)
-			keys, err := in.earlierSessions(ctx, prefix, keys, isLater)
-			result.Sessions += len(keys)
-			return err
-		})
-		return result, err
-	}
-	err = in.sweep(ctx, pattern, func(keys []string) (bool, error) {
-		result.noteSpared(prefix, keys)
-		keys, err := in.earlierSessions(ctx, prefix, keys, isLater)
-		if err != nil || len(keys) == 0 {
-			return false, err
-		}
-		// No ID is ever used again, so each key is still the session that was read, or is gone.
-		cmds := make([]redis.Cmder, len(keys))
-		for i, key := range keys {
-			cmds[i] = redis.NewIntCmd(ctx, "del", key)
-		}
-		err = in.pipeline(ctx, keys[0], cmds...)
-		if err == nil {
-			result.Sessions += len(keys)
-		}
-		return true, err
+		return nil
 	})
-	result.Applied = err == nil
-	return result, err
-}
-
-// laterThanNow returns a function that tells whether a session began after this call. Sparing those
-// lets a sweep end while users log in again.
-//
-// It takes the fastest clock of all masters, so that no earlier session seems later. A time that even
-// this clock has not reached comes from a clock that was wrong, and does not count as later either.
-func (in *Inspector) laterThanNow(ctx context.Context) (func(created time.Time) bool, error) {
-	began := time.Now()
-	var mu sync.Mutex
-	var latest time.Time
-	limited, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	err := topology.ForEachMaster(limited, in.Client, func(_ context.Context, server topology.Client) error {
-		c, err := rediscall.NewClient(server, timeout)
-		if err != nil {
-			return err
-		}
-		now, err := rediscall.Do(ctx, c, "", redis.NewTimeCmd, "time")
-		mu.Lock()
-		defer mu.Unlock()
-		if now.After(latest) {
-			latest = now
-		}
-		return err
-	})
-	return func(created time.Time) bool {
-		return created.After(latest) && created.Sub(latest) <= time.Since(began)
-	}, err
-}
-
-// earlierSessions returns those keys that are sessions and did not begin later.
-func (in *Inspector) earlierSessions(ctx context.Context, prefix string, keys []string, isLater func(time.Time) bool) ([]string, error) {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-		_, ok := sessionfmt.IDOf(key, prefix)
-		return !ok
-	})
-	if len(keys) == 0 {
-		return nil, nil
-	}
-	cmds := make([]redis.Cmder, len(keys))
-	for i, key := range keys {
-		cmds[i] = redis.NewSliceCmd(ctx, "hmget", key, sessionfmt.FieldVersion, sessionfmt.FieldSecret, sessionfmt.FieldTimes)
-	}
-	if err := in.pipeline(ctx, keys[0], cmds...); err != nil {
-		return nil, err
-	}
-	var found []string
-	for i, key := range keys {
-		fields, err := cmds[i].(*redis.SliceCmd).Result()
-		if err != nil || slices.Contains(fields, nil) {
-			continue
-		}
-		times, _ := fields[2].(string)
-		if !isLater(sessionfmt.TimesOf(map[string]string{sessionfmt.FieldTimes: times}, 0).Created) {
-			found = append(found, key)
-		}
-	}
-	return found, nil
+	return others, err
 }
 
 // sessionKey tells usage whether a key belongs to package session, and whether it should have a TTL.

@@ -190,7 +190,8 @@ func TestEndAllSessions(t *testing.T) {
 			for _, apply := range []bool{false, true} {
 				result, err := site.in.EndAllSessions(ctx, site.prefix, apply)
 				require.NoError(t, err)
-				require.Equal(t, inspect.EverybodyLogout{Sessions: len(all), Applied: apply, Spared: []string{site.prefix + "staff:"}}, result)
+				result.Elsewhere = nil // Other tests share the server.
+				require.Equal(t, inspect.EverybodyLogout{Sessions: len(all), Applied: apply, Spared: []string{site.prefix + "A", site.prefix + "staff:"}}, result)
 			}
 			for _, sess := range all {
 				require.False(t, site.alive(sess))

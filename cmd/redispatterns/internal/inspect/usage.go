@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,6 +25,9 @@ type Usage struct {
 	Prefixes   []PrefixUsage  `json:"prefixes"`    // These are the largest ones, largest first.
 	Largest    []KeyUsage     `json:"largest"`     // These are the largest keys.
 	WithoutTTL []KeyUsage     `json:"without_ttl"` // These are the largest keys that lack a TTL but should have one.
+
+	// MorePrefixes counts the smaller prefixes that Prefixes leaves out, up to about 10 000.
+	MorePrefixes int `json:"more_prefixes,omitempty"`
 
 	// Unmeasured counts the keys for which Redis refused MEMORY USAGE. They count as 0 bytes.
 	Unmeasured int64 `json:"unmeasured"`
@@ -92,23 +95,8 @@ func (in *Inspector) Usage(ctx context.Context, prefix, namespace string) (Usage
 	if err != nil {
 		return Usage{}, err
 	}
-	t.OtherDatabases = in.otherDatabases(ctx)
+	t.OtherDatabases = in.OtherDatabases(ctx)
 	return t.result(), nil
-}
-
-// otherDatabases returns nothing for a Cluster, which has only one, or if Redis refuses INFO.
-func (in *Inspector) otherDatabases(ctx context.Context) (others []int) {
-	single, ok := in.Client.(*redis.Client)
-	if !ok {
-		return nil
-	}
-	for line := range strings.Lines(single.Info(ctx, "keyspace").Val()) {
-		var db int
-		if _, err := fmt.Sscanf(line, "db%d:", &db); err == nil && db != single.Options().DB {
-			others = append(others, db)
-		}
-	}
-	return others
 }
 
 // A keyOwner recognizes the keys of a package under one prefix.
@@ -135,11 +123,11 @@ func newUsageTally(prefix, namespace string) *usageTally {
 	}
 	for _, before := range slices.Compact([]string{"", prefix}) {
 		t.owners = append(t.owners,
-			keyOwner{sessionRow, before + sessionfmt.DefaultPrefix, sessionKey}, keyOwner{limitRow, before + "ratelimit:", limitKey},
+			keyOwner{sessionRow, before + sessionfmt.DefaultPrefix, sessionKey}, keyOwner{limitRow, before + limitRoot, limitKey},
 			keyOwner{boardRow, before + boardfmt.DefaultPrefix, boardKey}, keyOwner{lockRow, before + lockfmt.DefaultPrefix, lockKey})
 	}
 	if namespace != "" {
-		t.owners = append(t.owners, keyOwner{limitRow, namespace + "ratelimit:", limitKey})
+		t.owners = append(t.owners, keyOwner{limitRow, namespace + limitRoot, limitKey})
 	}
 	if prefix != "" {
 		// Only sessions have names that identify them under any prefix.
@@ -158,17 +146,39 @@ type measuredKey struct {
 	lacksTTL, unmeasured bool
 }
 
-// classify judges a key by its name.
-func (t *usageTally) classify(key string) (row int, prefix string, needsTTL bool) {
-	throughColon := func(known string) string { return key[:len(known)+strings.IndexByte(key[len(known):], ':')+1] }
+// classify judges a key by its name. The group is the prefix under which the key is summed up.
+func (t *usageTally) classify(key string) (row int, group string, needsTTL bool) {
+	row, known := otherRow, t.scanned
 	for _, o := range t.owners {
-		if ours, needsTTL := o.owns(key, o.prefix); ours && o.row == limitRow {
-			return o.row, throughColon(o.prefix), needsTTL // The limiter's name follows.
-		} else if ours {
-			return o.row, max(o.prefix, throughColon(t.scanned)), needsTTL // Both begin the key, so this is the longer.
+		if ours, ownerNeedsTTL := o.owns(key, o.prefix); ours {
+			row, known, needsTTL = o.row, o.prefix, ownerNeedsTTL
+			break
 		}
 	}
-	return otherRow, throughColon(t.scanned), false
+	throughColon := func(start string) string { return key[:len(start)+strings.IndexByte(key[len(start):], ':')+1] }
+	if row == limitRow {
+		known = throughColon(known) // The limiter's name follows.
+	}
+	// Both begin the key, so the greater one is the longer.
+	group = max(known, throughColon(t.scanned))
+	if t.scanned == "" || row == boardRow {
+		return row, group, needsTTL
+	}
+	if once := onceOf(key); len(once) > len(t.scanned) {
+		group = once
+	}
+	return row, group, needsTTL
+}
+
+// onceKey matches the key of a Once or of its result, and captures the prefix and "~once:NAME:".
+var onceKey = regexp.MustCompile(`^([^~]*)(?:~result:[^~]*)?(~once:[^:{]+:)`)
+
+// onceOf returns the prefix of the Once that a key belongs to, such as "lock:~once:report:", or "".
+func onceOf(key string) string {
+	if m := onceKey.FindStringSubmatch(key); m != nil {
+		return m[1] + m[2]
+	}
+	return ""
 }
 
 // measure asks for the sizes of keys in one round trip, and leaves out those that have expired.
@@ -194,7 +204,7 @@ func (t *usageTally) measure(ctx context.Context, client *rediscall.Client, keys
 			k.Bytes = sizes[i].Val()
 		case errors.Is(err, redis.Nil):
 			continue
-		case redis.HasErrorPrefix(err, "NOPERM"), redis.HasErrorPrefix(err, "unknown command"):
+		case isDenied(err), redis.HasErrorPrefix(err, "unknown command"):
 			k.unmeasured = true // Some hosted services lack the command, and the counts are still useful.
 		default:
 			return nil, err
@@ -251,7 +261,7 @@ func (t *usageTally) result() Usage {
 	groups := slices.SortedFunc(maps.Values(t.prefixes), func(a, b *PrefixUsage) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Keys, a.Keys), cmp.Compare(a.Prefix, b.Prefix))
 	})
-	t.Prefixes = []PrefixUsage{}
+	t.Prefixes, t.MorePrefixes = []PrefixUsage{}, max(len(groups)-usageListLen, 0)
 	for _, group := range groups[:min(len(groups), usageListLen)] {
 		t.Prefixes = append(t.Prefixes, *group)
 	}

@@ -1,0 +1,156 @@
+package inspect_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
+	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/ratelimit"
+)
+
+func (s limitSite) resetAll(apply bool) inspect.LimiterReset {
+	s.t.Helper()
+	return redistest.Must[inspect.LimiterReset](s.t)(s.ResetLimiter(s.t.Context(), s.prefix, apply))
+}
+
+func (s limitSite) listed() []inspect.Limiter {
+	s.t.Helper()
+	return redistest.Must[inspect.LimiterList](s.t)(s.Limiters(s.t.Context(), inspect.LimiterScope{Prefix: s.prefix})).Limiters
+}
+
+func TestResetLimiter(t *testing.T) {
+	onLimitServers(t, func(t *testing.T, s limitSite) {
+		limiters := []*ratelimit.Limiter{s.limiter(limitRules, limitFor(100))}
+		for _, build := range limitAlgorithms {
+			limiters = append(limiters, s.limiter(build, limitFor(100)))
+		}
+		keys := []string{"u", "a}b", "{tag}*", "~x:y", "~" + s.prefix, "2001:db8::/64"}
+		for _, key := range keys {
+			for _, l := range limiters {
+				s.take(l, key, 10)
+			}
+			require.False(t, s.take(limiters[0], key, 1).Allowed)
+		}
+		foreign := map[string][]any{
+			"text": {"set", "17"}, "hash": {"hset", "visits", "3"}, "board": {"zadd", 12, "ann"}, "list": {"rpush", "1"},
+			"lock:~fence:{" + s.prefix + "lock:a}": {"set", "1798203224192145"},
+		}
+		want := inspect.LimiterKeys{Keys: int64(len(keys) * len(limiters)), Blocked: int64(len(keys))}
+		require.Equal(t, want, s.listed()[0].LimiterKeys)
+		for key, command := range foreign {
+			require.NoError(t, s.Client.Do(t.Context(), append([]any{command[0], s.prefix + key}, command[1:]...)...).Err())
+		}
+		for _, apply := range []bool{false, true} {
+			require.Equal(t, inspect.LimiterReset{Prefix: s.prefix, LimiterKeys: want, Skipped: int64(len(foreign)), Applied: apply}, s.resetAll(apply))
+			for _, key := range keys {
+				for _, l := range limiters {
+					require.Equal(t, apply, s.peek(l, key).Remaining == 10, key)
+				}
+			}
+		}
+		for key := range foreign {
+			require.EqualValues(t, 1, s.Client.Exists(t.Context(), s.prefix+key).Val(), key)
+		}
+	})
+}
+
+// After each page, known clients come back, new ones appear, and a late denial starts a block.
+func TestResetLimiterEndsUnderTraffic(t *testing.T) {
+	inLimitTime(t, func(t *testing.T, s limitSite) {
+		l, pages := s.limiter(ratelimit.NewTokenBucket, limitFor(1)), 0
+		s.take(l, "busy", 10)
+		s.take(l, "late", 10)
+		s.take(l, "late", 1)
+		block := s.prefix + "~block:{" + s.prefix + "late}"
+		end := redistest.Must[string](t)(s.Client.Get(t.Context(), block).Result())
+		s.Progress = func(int) {
+			pages++
+			s.take(l, "busy", 1)
+			s.take(l, fmt.Sprint("new", pages), 1)
+			if pages == 1 {
+				require.NoError(t, s.Client.Set(t.Context(), block, end, time.Hour).Err())
+			}
+		}
+		require.Equal(t, inspect.LimiterKeys{Keys: 2, Blocked: 1}, s.resetAll(true).LimiterKeys)
+		require.Equal(t, 9, s.peek(l, "busy").Remaining)
+		require.True(t, s.peek(l, "late").Allowed)
+	})
+}
+
+// The key moves to another primary during each of the first passes, which therefore prove nothing.
+func TestResetLimiterRepeatsWhileKeysMove(t *testing.T) {
+	t.Parallel()
+	redistest.Slow(t)
+	const primaries, disturbedPasses = 3, 3
+	cluster := redistest.OwnCluster(t, primaries, time.Minute)
+	s, ctx, pages := newLimitSite(t, cluster.Client(t)), t.Context(), 0
+	l := s.limiter(ratelimit.NewTokenBucket, limitFor(1))
+	s.take(l, "u", 10)
+	s.Progress = func(int) {
+		pages++
+		if pages%primaries != 0 || pages > primaries*disturbedPasses {
+			return
+		}
+		key := fmt.Sprint("missed", pages) // It appears behind the scan, as a key that has moved does.
+		s.take(l, key, 10)
+		migration := redistest.Must[*redistest.Migration](t)(cluster.Migrate(ctx, s.prefix+key))
+		require.Equal(t, 1, redistest.Must[int](t)(migration.MoveKeys(ctx)))
+	}
+	s.resetAll(true)
+	s.Progress = nil
+	require.Empty(t, s.listed())
+}
+
+func TestEndedWindowIsNotCurrent(t *testing.T) {
+	east := time.FixedZone("", 9*3600)
+	for name, tt := range map[string]struct {
+		limit ratelimit.Limit
+		end   time.Duration
+	}{
+		"second":   {ratelimit.PerSecond(100), time.Second},
+		"minute":   {ratelimit.PerMinute(100), time.Minute},
+		"90s":      {ratelimit.Limit{Events: 100, Per: 90 * time.Second}, 90 * time.Second},
+		"day":      {ratelimit.Daily(100, nil), 24 * time.Hour},
+		"month":    {ratelimit.Monthly(100, east), (31*24 - 9) * time.Hour},
+		"anchored": {ratelimit.Daily(100, nil).StartingAt(time.Date(1999, 1, 1, 9, 30, 45, 0, time.UTC)), 9*time.Hour + 30*time.Minute + 45*time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLimitTime(t, func(t *testing.T, s limitSite) {
+				l := s.limiter(ratelimit.NewFixedWindow, tt.limit)
+				time.Sleep(tt.end - 500*time.Millisecond)
+				for range 20 {
+					s.take(l, "u", 1)
+				}
+				old := s.show("u").States[0]
+				require.EqualValues(t, 20, *old.Used)
+
+				time.Sleep(500 * time.Millisecond)
+				_, err := s.Limit(t.Context(), s.prefix, "u")
+				require.ErrorIs(t, err, inspect.ErrNotFound)
+				time.Sleep(9 * time.Second)
+				require.EqualValues(t, 1, s.Client.Exists(t.Context(), old.RedisKey).Val(), "a busy counter outlives its window")
+				s.take(l, "u", 1)
+				states := s.show("u").States
+				require.Len(t, states, 1)
+				require.EqualValues(t, 1, *states[0].Used)
+				if tt.end < time.Hour {
+					require.EqualValues(t, 1, s.listed()[0].Keys)
+				}
+			})
+		})
+	}
+}
+
+func TestTooManyLimiters(t *testing.T) {
+	t.Parallel()
+	redistest.Slow(t)
+	s, _ := redistest.Own(t)
+	c := s.Client(t)
+	require.NoError(t, c.Eval(t.Context(), `for i = 0, 10000 do redis.call('SET', 'ratelimit:' .. i .. ':x', 1) end return 0`, nil).Err())
+	_, err := (&inspect.Inspector{Client: c}).Limiters(t.Context(), inspect.LimiterScope{})
+	require.ErrorContains(t, err, "-prefix")
+}

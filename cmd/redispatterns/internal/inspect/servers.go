@@ -1,0 +1,88 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
+)
+
+// askPrimaries calls ask concurrently for every primary, and returns the answers in no particular order.
+func askPrimaries[T any](ctx context.Context, in *Inspector, ask func(*rediscall.Client) (T, error)) ([]T, error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var mu sync.Mutex
+	var answers []T
+	err := topology.ForEachMaster(limited, in.Client, func(_ context.Context, server topology.Client) error {
+		c, err := rediscall.NewClient(server, timeout)
+		if err != nil {
+			return err
+		}
+		answer, err := ask(c)
+		mu.Lock()
+		defer mu.Unlock()
+		answers = append(answers, answer)
+		return err
+	})
+	return answers, err
+}
+
+// placement returns a text that changes whenever a scan can miss a key: after a failover, and when a key or a
+// slot moves to another primary. What a server refuses to tell is left out.
+func (in *Inspector) placement(ctx context.Context) (string, error) {
+	primaries, err := askPrimaries(ctx, in, func(c *rediscall.Client) ([]string, error) {
+		info, err := rediscall.Do(ctx, c, "", redis.NewStringCmd, "info", "server", "commandstats")
+		if err != nil && !rediscall.IsServerError(err) {
+			return nil, err
+		}
+		var facts []string
+		for line := range strings.Lines(info) {
+			// MIGRATE sends RESTORE-ASKING for each key, long before the slot map changes.
+			if strings.HasPrefix(line, "run_id:") || strings.HasPrefix(line, "cmdstat_restore-asking:") {
+				facts = append(facts, line)
+			}
+		}
+		if !topology.IsCluster(in.Client) {
+			return facts, nil
+		}
+		slots, err := rediscall.Do(ctx, c, "", redis.NewClusterSlotsCmd, "cluster", "slots")
+		if err != nil && !rediscall.IsServerError(err) {
+			return nil, err
+		}
+		for _, s := range slots {
+			if len(s.Nodes) > 0 {
+				facts = append(facts, fmt.Sprintln(s.Start, s.End, s.Nodes[0].ID))
+			}
+		}
+		return facts, nil
+	})
+	facts := slices.Concat(primaries...)
+	slices.Sort(facts)
+	return strings.Join(facts, ""), err
+}
+
+// OtherDatabases returns the server's other databases that have keys. It returns none for a Cluster, which
+// has only one, and none if Redis does not tell.
+func (in *Inspector) OtherDatabases(ctx context.Context) (others []int) {
+	_, own, ok := topology.Database(in.Client)
+	if !ok {
+		return nil
+	}
+	info := redis.NewStringCmd(ctx, "info", "keyspace")
+	if err := in.pipeline(ctx, "", info); err != nil {
+		return nil
+	}
+	for line := range strings.Lines(info.Val()) {
+		var db int
+		if _, err := fmt.Sscanf(line, "db%d:", &db); err == nil && db != own {
+			others = append(others, db)
+		}
+	}
+	return others
+}

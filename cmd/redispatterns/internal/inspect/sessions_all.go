@@ -1,0 +1,168 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redispatterns/redispatterns/internal/format/sessionfmt"
+	"github.com/redispatterns/redispatterns/internal/rediscall"
+)
+
+// An EverybodyLogout is the result of EndAllSessions and EndEveryStore.
+type EverybodyLogout struct {
+	Sessions int        `json:"sessions"` // number of sessions that were ended, or would be
+	Applied  bool       `json:"applied"`
+	Stores   PrefixList `json:"stores,omitempty"` // prefixes of those sessions; set only by EndEveryStore
+
+	// The Stores whose sessions remain.
+	Spared     PrefixList `json:"spared,omitempty"`     // prefixes that begin with the given one
+	Elsewhere  PrefixList `json:"elsewhere,omitempty"`  // all other prefixes
+	Unreadable bool       `json:"unreadable,omitempty"` // whether the ACL hides keys that are named like sessions
+}
+
+// EndAllSessions ends every session with exactly this prefix that began before the call, with or without a
+// user. Indexes expire by themselves, and revocation records stay in force.
+func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bool) (EverybodyLogout, error) {
+	if prefix == "" {
+		return EverybodyLogout{}, errEmptySessionPrefix
+	}
+	return (&massLogout{in: in, prefix: prefix, apply: apply}).run(ctx)
+}
+
+// EndEveryStore is like EndAllSessions for every Store whose prefix begins with the given one, which may be
+// empty.
+func (in *Inspector) EndEveryStore(ctx context.Context, prefix string, apply bool) (EverybodyLogout, error) {
+	result, err := (&massLogout{in: in, prefix: prefix, everyStore: true, apply: apply}).run(ctx)
+	if err == nil && result.Unreadable && prefix == "" {
+		err = errors.New("the ACL hides other keys that are named like sessions (NOPERM); grant them, or narrow the command with -prefix")
+	}
+	return result, err
+}
+
+// A massLogout is one call of EndAllSessions or EndEveryStore.
+type massLogout struct {
+	in                *Inspector
+	prefix            string
+	everyStore, apply bool
+	isLater           func(created time.Time) bool
+	result            EverybodyLogout
+}
+
+// anySessionKey is a glob pattern for the sessions of all Stores.
+var anySessionKey = "?*" + strings.Repeat("[A-Z2-7]", sessionfmt.IDLen)
+
+func (m *massLogout) run(ctx context.Context) (_ EverybodyLogout, err error) {
+	m.isLater, err = m.in.laterThanNow(ctx)
+	if err != nil {
+		return m.result, err
+	}
+	if !m.apply {
+		err = m.in.scan(ctx, anySessionKey, func(keys []string) error {
+			keys, err := m.earlierSessions(ctx, keys)
+			m.result.Sessions += len(keys)
+			return err
+		})
+		return m.result, err
+	}
+	err = m.in.sweep(ctx, anySessionKey, func(keys []string) (bool, error) {
+		keys, err := m.earlierSessions(ctx, keys)
+		if err != nil || len(keys) == 0 {
+			return false, err
+		}
+		// No ID is ever used again, so each key is still the session that was read, or is gone.
+		cmds := make([]redis.Cmder, len(keys))
+		for i, key := range keys {
+			cmds[i] = redis.NewIntCmd(ctx, "del", key)
+		}
+		if err := m.in.pipeline(ctx, keys[0], cmds...); err != nil {
+			return true, err
+		}
+		m.result.Sessions += len(keys)
+		return true, nil
+	})
+	m.result.Applied = err == nil
+	return m.result, err
+}
+
+// storeOf returns the prefix of a key that matches anySessionKey.
+func storeOf(key string) string { return key[:len(key)-sessionfmt.IDLen] }
+
+// sparedList returns the list for a Store whose sessions remain, or nil if they are to end.
+func (m *massLogout) sparedList(store string) *PrefixList {
+	switch {
+	case !strings.HasPrefix(store, m.prefix):
+		return &m.result.Elsewhere
+	case store != m.prefix && !m.everyStore:
+		return &m.result.Spared
+	}
+	return nil
+}
+
+// earlierSessions returns those keys that are sessions to end, and notes the Stores of the other sessions. A
+// Store is named only after one of its sessions was read: the rest of a foreign key could be a secret.
+func (m *massLogout) earlierSessions(ctx context.Context, keys []string) ([]string, error) {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		spared := m.sparedList(storeOf(key))
+		return spared != nil && !spared.wouldAdd(storeOf(key))
+	})
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	cmds := make([]redis.Cmder, len(keys))
+	for i, key := range keys {
+		cmds[i] = redis.NewSliceCmd(ctx, "hmget", key, sessionfmt.FieldVersion, sessionfmt.FieldSecret, sessionfmt.FieldTimes)
+	}
+	if err := m.in.pipeline(ctx, keys[0], cmds...); err != nil && !isDenied(err) {
+		return nil, err
+	}
+	var found []string
+	for i, key := range keys {
+		store := storeOf(key)
+		spared := m.sparedList(store)
+		fields, err := cmds[i].(*redis.SliceCmd).Result()
+		switch {
+		case isDenied(err) && (spared != nil || m.prefix == ""): // The operator has not named this Store.
+			m.result.Unreadable = true
+		case isFailure(err):
+			return nil, err
+		case err != nil || slices.Contains(fields, nil): // The key is gone, or is no session.
+		case spared != nil:
+			spared.add(store)
+		case !m.isLater(createdAt(fields[2])):
+			found = append(found, key)
+			if m.everyStore {
+				m.result.Stores.add(store)
+			}
+		}
+	}
+	return found, nil
+}
+
+func createdAt(timesField any) time.Time {
+	times, _ := timesField.(string)
+	return sessionfmt.TimesOf(map[string]string{sessionfmt.FieldTimes: times}, 0).Created
+}
+
+// laterThanNow returns a function that reports whether a session began after this call. Sparing those
+// sessions lets a sweep end while users log in again.
+//
+// The cutoff is the fastest clock of all primaries, so that no earlier session seems later. A time that even
+// this clock has not reached comes from a clock that was wrong, and does not count as later either.
+func (in *Inspector) laterThanNow(ctx context.Context) (func(created time.Time) bool, error) {
+	began := time.Now()
+	clocks, err := askPrimaries(ctx, in, func(c *rediscall.Client) (time.Time, error) {
+		return rediscall.Do(ctx, c, "", redis.NewTimeCmd, "time")
+	})
+	if err != nil {
+		return nil, err
+	}
+	latest := slices.MaxFunc(append(clocks, time.Time{}), time.Time.Compare)
+	return func(created time.Time) bool {
+		return created.After(latest) && created.Sub(latest) <= time.Since(began)
+	}, nil
+}
