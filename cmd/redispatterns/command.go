@@ -15,12 +15,12 @@ import (
 
 // A command shows or changes stored data through package inspect. To add one, list it in commands.
 type command struct {
-	name    string   // It has one word or two, such as "sessions list".
-	args    []string // These are the names of the arguments.
+	name    string   // one or two words, such as "sessions list"
+	args    []string // names of the arguments
 	summary string
 	details string
-	example string   // It continues the command's name.
-	flags   []string // They come on top of -url, -json and -prefix.
+	example string   // example arguments, without the name
+	flags   []string // flags besides -url, -json and -prefix
 	prefix  prefixFlag
 	all     string // usage of -all, which stands in for the last argument
 	run     func(context.Context, *inspect.Inspector, request) (report, error)
@@ -30,8 +30,8 @@ type command struct {
 type prefixFlag struct {
 	initial      string
 	usage        string
-	mayBeEmpty   bool // An empty prefix stands for Options.NoPrefix.
-	replacesName bool // The flag stands in for the first argument.
+	mayBeEmpty   bool // whether an empty prefix means Options.NoPrefix
+	replacesName bool // whether the flag replaces the first argument
 }
 
 // optionsPrefix returns the flag for a package's Options.Prefix.
@@ -45,7 +45,7 @@ func (p prefixFlag) orNoPrefix() prefixFlag {
 	return p
 }
 
-// A report is the result of a command in both of its forms.
+// A report is the result of a command, as JSON and as text.
 type report struct {
 	json any
 	text func(*page)
@@ -73,7 +73,8 @@ func (c command) execute(ctx context.Context, args []string, stdout, stderr io.W
 	if errors.Is(err, flag.ErrHelp) {
 		c.printHelp(stdout)
 		return exitDone
-	} else if err != nil {
+	}
+	if err != nil {
 		fmt.Fprintf(stderr, "redispatterns: %s: %s\nUsage: redispatterns %s [flags]; -h lists the flags.\n", c.name, message(err), c.synopsis())
 		return exitFailure
 	}

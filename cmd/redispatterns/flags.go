@@ -19,7 +19,7 @@ type request struct {
 	json, apply, all, everyStore, data, lowestFirst bool
 	n                                               int
 
-	given map[string]bool // These flags were on the command line.
+	given map[string]bool // text flags that were on the command line
 }
 
 // defaultRows is the default of -n.
@@ -63,8 +63,8 @@ func (c command) flagSet(r *request) *flag.FlagSet {
 	return own
 }
 
-// parse returns the request that args make of c. It refuses every empty value that has no meaning of its
-// own, because an unset shell variable must never select everybody, or another server.
+// parse parses the arguments of c. It refuses every empty value that has no meaning of its own, so that an
+// unset shell variable cannot match everyone or select another server.
 func (c command) parse(args []string) (request, error) {
 	r := request{url: os.Getenv("REDIS_URL"), prefix: c.prefix.initial, given: map[string]bool{}}
 	var flagArgs []string
@@ -72,16 +72,20 @@ func (c command) parse(args []string) (request, error) {
 	if err := c.flagSet(&r).Parse(flagArgs); err != nil {
 		return r, withoutValues(err)
 	}
-	for _, f := range [][2]string{{"url", r.url}, {"prefix", r.prefix}, {"namespace", r.namespace}, {"rule", r.rule}, {"window", r.window}} {
-		if name := f[0]; r.given[name] && f[1] == "" && (name != "prefix" || !c.prefix.mayBeEmpty) {
-			return r, fmt.Errorf("-%s must not be empty", name)
+	for _, f := range []struct{ name, value string }{
+		{"url", r.url}, {"prefix", r.prefix}, {"namespace", r.namespace}, {"rule", r.rule}, {"window", r.window},
+	} {
+		mayBeEmpty := f.name == "prefix" && c.prefix.mayBeEmpty
+		if r.given[f.name] && f.value == "" && !mayBeEmpty {
+			return r, fmt.Errorf("-%s must not be empty", f.name)
 		}
 	}
 	names, replaced, with := c.args, []string{}, ""
 	if r.given["prefix"] && c.prefix.replacesName {
 		names, replaced = names[1:], append(replaced, names[0])
 	}
-	if last := len(names) - 1; r.all {
+	if r.all {
+		last := len(names) - 1
 		names, replaced = names[:last], append(replaced, names[last])
 	}
 	if len(replaced) > 0 {
@@ -115,7 +119,7 @@ func flagLen(args []string) int {
 	}
 	f := allFlags(new(request)).Lookup(strings.TrimPrefix(args[0][1:], "-"))
 	if f == nil {
-		return 1 // It is unknown, or has its value after an equals sign.
+		return 1 // The flag is unknown, or has its value after an equals sign.
 	}
 	if _, isBool := f.Value.(interface{ IsBoolFlag() bool }); isBool {
 		return 1
@@ -166,8 +170,8 @@ func withoutValues(err error) error {
 	return errors.New(oddFlag.ReplaceAllString(quotedValue.ReplaceAllString(err.Error(), "$1"), "$1"))
 }
 
-// parseOwnFlags parses the arguments of a command that has its own flags and help. If the command must
-// not go on, it has printed why, and returns the exit code.
+// parseOwnFlags parses the arguments of a command that has its own flags and help. If ok is false, it
+// has printed the help, and the command must exit with code.
 func parseOwnFlags(flags *flag.FlagSet, help string, args []string, stderr io.Writer) (code int, ok bool) {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(args)

@@ -1,8 +1,12 @@
-// Redispatterns is the operator's tool for a Redis that the packages of this module use. It shows and
-// corrects sessions, rate limits, locks and leaderboards, and checks the server's settings. Run it
-// without arguments for a list of its commands.
+// Redispatterns is a command-line tool that inspects and repairs the sessions, rate limits, locks and
+// leaderboards that this module stores in Redis. It also checks the server's settings.
 //
-// This package only parses flags and prints. The work is in internal/inspect, check and upgrade.
+// Usage:
+//
+//	redispatterns COMMAND [flags]
+//
+// Run it without arguments for a list of commands, and see docs/operating.md for common tasks. No
+// command changes data without the -apply flag.
 package main
 
 import (
@@ -18,12 +22,14 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 )
 
-// These are the exit codes of a command.
+// This package only parses flags and prints. Packages inspect, upgrade and check do the work.
+
+// Exit codes.
 const (
-	exitDone     = 0 // Without -apply it means that the change could be made.
-	exitNotFound = 1
+	exitDone     = 0 // success; without -apply, the change is possible
+	exitNotFound = 1 // the named thing does not exist
 	exitFindings = 1 // check has findings, or upgrade has left keys alone
-	exitFailure  = 2 // Wrong usage is a failure too.
+	exitFailure  = 2 // a failure, or wrong usage
 )
 
 var commands = []command{
@@ -95,7 +101,7 @@ func printCommands(w io.Writer) {
 	fmt.Fprintf(w, line, "upgrade", "convert the data of release 0.1")
 	fmt.Fprintf(w, line, "version", "print the versions of this program and of Go")
 	fmt.Fprint(w, `
-Name the server by -url or REDIS_URL. No command changes anything without -apply.
+Select the server with -url or REDIS_URL. No command changes anything without -apply.
 Run redispatterns COMMAND -h for the flags of a command.
 
 Example:

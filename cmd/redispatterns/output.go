@@ -40,7 +40,7 @@ func (p *page) say(format string, args ...any) {
 	fmt.Fprintln(p.w, escape(hidePasswords(fmt.Sprintf(format, args...))))
 }
 
-// outcome says what a command has done, or would do with -apply.
+// outcome says what a command has done, or would do with -apply. The verbs did and would precede the text.
 func (p *page) outcome(applied bool, did, would, format string, args ...any) {
 	if what := fmt.Sprintf(format, args...); applied {
 		p.say("%s %s.", did, what)
@@ -49,8 +49,8 @@ func (p *page) outcome(applied bool, did, would, format string, args ...any) {
 	}
 }
 
-// table prints aligned rows, of which the first is the header. It prints nothing if that is the only
-// one, and leaves out columns that are empty in all others.
+// table prints aligned rows, of which the first is the header. It omits empty columns, and prints nothing
+// if there is only the header.
 func (p *page) table(rows [][]string) { p.streamTable(rows[0], slices.Values(rows[1:])) }
 
 // streamTable is like table for rows that are too many to keep. It iterates over them twice.
@@ -111,7 +111,7 @@ var wide = &unicode.RangeTable{
 func width(text string) (columns int) {
 	for _, r := range text {
 		switch {
-		case unicode.Is(unicode.Mn, r): // It combines with the character before.
+		case unicode.Is(unicode.Mn, r): // A combining mark takes no column.
 		case unicode.Is(wide, r):
 			columns += 2
 		default:

@@ -11,7 +11,7 @@ import (
 // progressInterval is how often the line is written. A scan that ends sooner shows none.
 const progressInterval = 250 * time.Millisecond
 
-// A progress is one line of a terminal that a scan keeps rewriting.
+// A progress is a status line of a terminal that a scan keeps rewriting.
 type progress struct {
 	w            io.Writer
 	began, shown time.Time

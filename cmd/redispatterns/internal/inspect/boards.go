@@ -31,7 +31,7 @@ type BoardTop struct {
 	LowestFirst bool            `json:"lowest_first"`
 	Entries     []ranking.Entry `json:"entries"`
 
-	// These are set only if the query names no window.
+	// The remaining fields are set only if the query names no window.
 	Windows   []BoardWindow `json:"windows,omitempty"`
 	Namesakes []Board       `json:"namesakes,omitempty"` // sharded boards with the same name, which are not shown
 	Other     *BoardName    `json:"other,omitempty"`     // name under which the same key has windows, shards or companions
@@ -120,11 +120,19 @@ func (b namedBoard) rank(ctx context.Context, part boardfmt.Key, n int, top *Boa
 		opts.Order = ranking.LowestFirst
 	}
 	top.LowestFirst = opts.Order == ranking.LowestFirst
-	top.Ties = [...]string{ranking.ByName: "ByName", ranking.Dense: "Dense", ranking.EarliestFirst: "EarliestFirst"}[opts.Ties]
-	board, err := b.open(ctx, part, opts)
-	if err == nil {
-		top.Entries, err = board.Top(ctx, n)
+	switch opts.Ties {
+	case ranking.Dense:
+		top.Ties = "Dense"
+	case ranking.EarliestFirst:
+		top.Ties = "EarliestFirst"
+	default:
+		top.Ties = "ByName"
 	}
+	board, err := b.open(ctx, part, opts)
+	if err != nil {
+		return err
+	}
+	top.Entries, err = board.Top(ctx, n)
 	return err
 }
 
@@ -135,9 +143,10 @@ func (b namedBoard) rankShards(ctx context.Context, n int, top *BoardTop) error 
 	}
 	top.Ties = "Competition"
 	board, err := sharded.New(b.in.Client, b.name, top.Shards, opts)
-	if err == nil {
-		top.Entries, err = board.Top(ctx, n)
+	if err != nil {
+		return err
 	}
+	top.Entries, err = board.Top(ctx, n)
 	return err
 }
 

@@ -46,7 +46,7 @@ func compareBoardParts(x, y boardfmt.Key) int {
 }
 
 // measureBoards enters the number of members of each part into sizes. It leaves out keys that do not exist
-// or are no sorted sets.
+// or are not sorted sets.
 func (in *Inspector) measureBoards(ctx context.Context, parts []boardfmt.Key, sizes map[boardfmt.Key]int) error {
 	if len(parts) == 0 {
 		return nil
@@ -71,13 +71,13 @@ type namedBoard struct {
 	in       *Inspector
 	name     string
 	noPrefix bool
-	prefix   string // of windows and companions, which have one even with noPrefix
+	prefix   string // prefix of windows and companions, which have one even with noPrefix
 	key      string
 }
 
 func (in *Inspector) namedBoard(prefix, name string) (namedBoard, error) {
 	b := namedBoard{in: in, name: name, noPrefix: prefix == "", prefix: cmp.Or(prefix, boardfmt.DefaultPrefix), key: prefix + name}
-	_, err := ranking.New(in.Client, name, &ranking.Options{Prefix: prefix, NoPrefix: b.noPrefix}) // which checks both
+	_, err := ranking.New(in.Client, name, &ranking.Options{Prefix: prefix, NoPrefix: b.noPrefix}) // New validates the name and the prefix.
 	return b, err
 }
 
@@ -182,13 +182,14 @@ func (b namedBoard) own(keys []string) (parts []boardfmt.Key) {
 // storedOptions returns what the companions of a window reveal: Dense, or EarliestFirst and its order.
 func (b namedBoard) storedOptions(ctx context.Context, w boardfmt.Window) (ranking.Options, error) {
 	keys := boardfmt.KeysOf(b.prefix, b.key)
-	numbers := keys.Companion(w, boardfmt.TiePrefixes)
-	hasNumbers, hasScores := redis.NewIntCmd(ctx, "exists", numbers), redis.NewIntCmd(ctx, "exists", keys.Companion(w, boardfmt.Scores))
-	switch err := b.in.pipeline(ctx, b.key, hasNumbers, hasScores); {
-	case err != nil:
+	tiePrefixes := keys.Companion(w, boardfmt.TiePrefixes)
+	hasTiePrefixes, hasScores := redis.NewIntCmd(ctx, "exists", tiePrefixes), redis.NewIntCmd(ctx, "exists", keys.Companion(w, boardfmt.Scores))
+	if err := b.in.pipeline(ctx, b.key, hasTiePrefixes, hasScores); err != nil {
 		return ranking.Options{}, err
-	case hasNumbers.Val() > 0: // first, because a board that was switched from Dense has both
-		order, err := b.recordedOrder(ctx, numbers)
+	}
+	switch {
+	case hasTiePrefixes.Val() > 0: // first, because a board that was switched from Dense has both
+		order, err := b.recordedOrder(ctx, tiePrefixes)
 		return ranking.Options{Ties: ranking.EarliestFirst, Order: order}, err
 	case hasScores.Val() > 0:
 		return ranking.Options{Ties: ranking.Dense}, nil
@@ -196,22 +197,22 @@ func (b namedBoard) storedOptions(ctx context.Context, w boardfmt.Window) (ranki
 	return ranking.Options{}, nil
 }
 
-// recordedOrder reads the mark of any number in a hash. If that number has just been removed, the result
-// may be wrong, and package ranking then reports a mismatch.
-func (b namedBoard) recordedOrder(ctx context.Context, numbers string) (ranking.Order, error) {
+// recordedOrder reads the order from the first byte of any tie prefix. If that one has just been removed, the
+// result may be wrong, and package ranking then reports a mismatch.
+func (b namedBoard) recordedOrder(ctx context.Context, tiePrefixes string) (ranking.Order, error) {
 	text := func(args ...any) (string, error) {
 		cmd := redis.NewStringCmd(ctx, args...)
-		if err := b.in.pipeline(ctx, numbers, cmd); err != nil {
+		if err := b.in.pipeline(ctx, tiePrefixes, cmd); err != nil {
 			return "", err
 		}
 		return cmd.Val(), nil
 	}
-	member, err := text("hrandfield", numbers)
+	member, err := text("hrandfield", tiePrefixes)
 	if err != nil {
 		return 0, err
 	}
-	number, err := text("hget", numbers, member)
-	if number != "" && number[0] == boardfmt.LowestFirstMark {
+	tiePrefix, err := text("hget", tiePrefixes, member)
+	if tiePrefix != "" && tiePrefix[0] == boardfmt.LowestFirstMark {
 		return ranking.LowestFirst, nil
 	}
 	return ranking.HighestFirst, err

@@ -118,11 +118,13 @@ func (e *eraser) eraseFrom(ctx context.Context, parts []boardfmt.Key) (found boo
 		if errors.Is(err, ranking.ErrNotFound) {
 			continue
 		}
-		if err == nil && e.apply {
-			err = board.Remove(ctx, e.member)
-		}
 		if err != nil {
 			return found, err
+		}
+		if e.apply {
+			if err := board.Remove(ctx, e.member); err != nil {
+				return found, err
+			}
 		}
 		e.scores[part], found = standing.Score, true
 	}

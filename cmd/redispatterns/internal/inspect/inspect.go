@@ -1,8 +1,8 @@
-// Package inspect does the work of the operator's command: it explains and corrects what the four
+// Package inspect implements the commands of the redispatterns CLI. It explains and repairs what the four
 // packages have stored, without knowing the application's options or structs.
 //
 // Each package has its own files. Their methods return plain structs, whose JSON form is the
-// command's output with -json; cmd/redispatterns only parses flags and prints. They keep these rules:
+// command's output with -json; cmd/redispatterns only parses flags and prints. The methods follow these rules:
 //
 //   - Reading writes nothing and renews nothing. A method that can change data does so only if its
 //     argument apply is true, and otherwise returns what it would do.
@@ -46,7 +46,7 @@ const (
 
 var errKeysLeft = fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
 
-// An Inspector looks at one Redis: a server, a Sentinel group or a Cluster.
+// An Inspector reads and changes the data in one Redis: a server, a Sentinel group or a Cluster.
 type Inspector struct {
 	Client redis.UniversalClient
 
@@ -55,7 +55,7 @@ type Inspector struct {
 }
 
 // pipeline sends idempotent commands in one round trip; key selects the server whose failures count. A
-// missing key or one of another type is no failure: its command keeps the error, and has the zero value.
+// missing key or one of another type is not a failure: its command keeps the error, and has the zero value.
 func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmder) error {
 	if len(cmds) == 0 {
 		return nil
@@ -65,7 +65,8 @@ func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmd
 		return err
 	}
 	_, err = rediscall.Retry(ctx, client, key, func(ctx context.Context) (struct{}, error) {
-		if err := client.Pipelined(ctx, cmds...); !rediscall.IsServerError(err) {
+		err := client.Pipelined(ctx, cmds...)
+		if !rediscall.IsServerError(err) {
 			return struct{}{}, err
 		}
 		for _, cmd := range cmds {
@@ -86,18 +87,21 @@ func isFailure(err error) bool {
 // isDenied reports whether the ACL has refused a command.
 func isDenied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 
-// scan calls visit with the keys that match a glob pattern, a page at a time. A key can come twice.
+// scan calls visit with the keys that match a glob pattern, a page at a time. A key may appear twice.
 // After a failover the scan fails, because visit may have counted what it would see again.
 func (in *Inspector) scan(ctx context.Context, pattern string, visit func(keys []string) error) error {
 	found := 0
 	for keys, err := range keyscan.Pages(ctx, in.Client, timeout, pattern) {
-		if err == nil && len(keys) > 0 {
-			err = visit(keys)
-		}
 		if err != nil {
 			return err
 		}
-		if found += len(keys); in.Progress != nil {
+		if len(keys) > 0 {
+			if err := visit(keys); err != nil {
+				return err
+			}
+		}
+		found += len(keys)
+		if in.Progress != nil {
 			in.Progress(found)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // A Limit is what limiters with one prefix have stored for one key.
 type Limit struct {
 	Key          string       `json:"key"`
-	Now          time.Time    `json:"now"` // It is the time of Redis.
+	Now          time.Time    `json:"now"` // Redis's time
 	BlockedUntil time.Time    `json:"blocked_until,omitzero"`
 	States       []LimitState `json:"states"`
 	Spared       []string     `json:"spared,omitempty"` // rules whose counts the reset of another rule has left
@@ -25,10 +25,10 @@ type Limit struct {
 
 // A LimitState is the count of one algorithm, period and rule, or of one fixed window.
 type LimitState struct {
-	Algorithm string `json:"algorithm"`         // It is "counter" if the state does not tell which kind.
-	Rule      string `json:"rule,omitempty"`    // Only the states of NewRules have one.
-	Sibling   bool   `json:"sibling,omitempty"` // Another period or algorithm had the main key or field first.
-	Summary   string `json:"summary"`           // It says in plain words what is used.
+	Algorithm string `json:"algorithm"`         // just "counter" if the state does not record which kind
+	Rule      string `json:"rule,omitempty"`    // rule's name, for NewRules
+	Sibling   bool   `json:"sibling,omitempty"` // whether another period or algorithm owns the main key or field
+	Summary   string `json:"summary"`           // usage in plain words
 
 	// Used is how many events count now. Where the state does not record its period, it is the stored
 	// count, some of which may be too old. It is nil for a bucket that does not record its limit.
@@ -38,10 +38,10 @@ type LimitState struct {
 	Limit     string    `json:"limit,omitempty"`
 	NextEvent time.Time `json:"next_event,omitzero"`
 
-	Expires  time.Time `json:"expires,omitzero"` // It is zero if the key has no TTL. Rules expire together.
+	Expires  time.Time `json:"expires,omitzero"` // expiry of RedisKey, which rules share; zero without a TTL
 	RedisKey string    `json:"redis_key"`
 
-	field string // The state of a rule is this field of RedisKey.
+	field string // hash field of RedisKey that holds a rule's state
 }
 
 // LimitPrefix returns the prefix of a limiter that has no Options.Prefix. The namespace may be empty.
@@ -96,14 +96,14 @@ func (in *Inspector) ResetLimit(ctx context.Context, prefix, key, rule string, a
 	}
 	// The block goes last, because a denial by a count that is still there would start a new one.
 	removed, err := r.finish(ctx)
-	if err == nil && apply && !removed.BlockedUntil.IsZero() {
-		err = r.send(ctx, r.blockKey(), redis.NewIntCmd(ctx, "unlink", r.blockKey()))
+	if err != nil || !apply || removed.BlockedUntil.IsZero() {
+		return removed, err
 	}
-	return removed, err
+	return removed, r.send(ctx, r.blockKey(), redis.NewIntCmd(ctx, "unlink", r.blockKey()))
 }
 
-// resetCounts deletes each key once. What the application counts afterwards is no work for another pass,
-// or the reset of a busy key would never end.
+// resetCounts deletes each key once. What the application counts afterwards does not cause another
+// pass; otherwise the reset of a busy key would never end.
 func (in *Inspector) resetCounts(ctx context.Context, r *limitReader) error {
 	remove := func(keys []string) (found bool, err error) {
 		ours, err := r.read(ctx, keys...)

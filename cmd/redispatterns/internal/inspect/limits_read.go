@@ -21,7 +21,7 @@ type limitReader struct {
 	client         *rediscall.Client
 	clock          *clock.Clock
 	prefix, stored string
-	seen           map[string]bool // These Redis keys have had their states added.
+	seen           map[string]bool // Redis keys whose states have been added
 }
 
 func (in *Inspector) newLimitReader(ctx context.Context, prefix, key string) (*limitReader, error) {
@@ -76,7 +76,7 @@ func (r *limitReader) isLaterWindow(key string) bool {
 	return isWindow && hasBounds && start.After(r.Now)
 }
 
-// send sends commands for one key, which may be repeated.
+// send sends idempotent commands for one key, with retries.
 func (r *limitReader) send(ctx context.Context, key string, cmds ...redis.Cmder) error {
 	_, err := rediscall.Retry(ctx, r.client, key, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, r.client.Pipelined(ctx, cmds...)
@@ -113,7 +113,7 @@ func (r *limitReader) readKey(ctx context.Context, key string) (states []LimitSt
 	if err := r.send(ctx, key, kind, pttl); err != nil {
 		return nil, expires, err
 	}
-	now, err := r.now(ctx) // A long scan has left r.Now behind.
+	now, err := r.now(ctx) // r.Now is stale after a long scan.
 	if err != nil {
 		return nil, expires, err
 	}
@@ -122,18 +122,18 @@ func (r *limitReader) readKey(ctx context.Context, key string) (states []LimitSt
 	}
 	label, isWindow := limitfmt.WindowLabel(key, r.prefix, r.stored)
 	switch {
-	case isWindow && windowHasEnded(label, expires, now): // It no longer counts, and expires within seconds.
+	case isWindow && windowHasEnded(label, expires, now): // The counter no longer counts, and expires within seconds.
 	case kind.Val() == "string":
 		value := redis.NewStringCmd(ctx, "getrange", key, 0, limitfmt.MaxState)
-		if err = r.send(ctx, key, value); err != nil {
-			break
+		if err := r.send(ctx, key, value); err != nil {
+			return nil, expires, err
 		}
 		if !isWindow {
 			states = stringStates(value.Val(), now)
 		} else if n, ok := limitfmt.ParseCount(value.Val(), expires); ok {
 			states = []LimitState{windowState(label, n)}
 		}
-	case isWindow: // It is the main key of another caller's key, which ends like a window.
+	case isWindow: // This is the main key of another caller, whose key ends like a window.
 	case kind.Val() == "zset":
 		states, err = r.readLog(ctx, key)
 	case kind.Val() == "hash":

@@ -8,7 +8,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/format/limitfmt"
 )
 
-// This file puts the states of rate limits into words. It says only what a state records.
+// This file puts the states of rate limits into words. A summary says only what the state records.
 
 func windowState(label string, events int64) LimitState {
 	return LimitState{Algorithm: "fixed window", Used: &events, Summary: fmt.Sprintf("%s in the window %s", eventsText(events), label)}

@@ -22,19 +22,19 @@ import (
 type Lock struct {
 	Kind      LockKind `json:"kind"`
 	Name      string   `json:"name"`
-	ID        string   `json:"id,omitempty"`    // It identifies the work of a Once.
-	Label     string   `json:"label,omitempty"` // Readers, permits and other libraries have none.
-	Lease     string   `json:"lease,omitempty"` // It is the Lease.ID of an exclusive holder, as in logs.
+	ID        string   `json:"id,omitempty"`    // ID of a Once's work
+	Label     string   `json:"label,omitempty"` // holder's Options.Label; empty for readers, permits and other libraries
+	Lease     string   `json:"lease,omitempty"` // Lease.ID of an exclusive holder, as in logs
 	Holders   int64    `json:"holders"`
-	Waiters   int64    `json:"waiters"` // At most 100 of each process are counted.
-	TTLMillis int64    `json:"ttl_ms"`  // The lock expires after this time unless it is renewed; -1 for never.
+	Waiters   int64    `json:"waiters"` // waiting calls, at most 100 of each process
+	TTLMillis int64    `json:"ttl_ms"`  // time until the lock expires unless it is renewed; -1 for never
 }
 
 // A LockKind tells how a lock is held.
 type LockKind string
 
 const (
-	LockMutex     LockKind = "mutex" // The writer of an RWMutex is one too.
+	LockMutex     LockKind = "mutex" // a mutex, or the writer of an RWMutex
 	LockReaders   LockKind = "readers"
 	LockSemaphore LockKind = "semaphore"
 	LockOnce      LockKind = "once"
@@ -163,7 +163,7 @@ func lockKey(key, prefix string) (ours, needsTTL bool) {
 // A storedLock is what Redis has under the key of a lock.
 type storedLock struct {
 	prefix, name string
-	value        string // It may be a token, so it must not be printed.
+	value        string // possibly a token, which must not be printed
 	isString     bool
 	pttl         int64
 }
@@ -179,7 +179,7 @@ var otherThanLock = regexp.MustCompile(`^(ratelimit|ranking):|~(fence|label|resu
 
 // check returns an error unless s is a lock that is held.
 func (s storedLock) check() error {
-	const noKey, noTTL = -2, -1 // These are replies to PTTL.
+	const noKey, noTTL = -2, -1 // replies to PTTL
 	key := s.prefix + s.name
 	_, isOurToken := lockfmt.LockerID(s.value)
 	isJSON := strings.IndexAny(s.value, "{[") == 0
@@ -191,7 +191,7 @@ func (s storedLock) check() error {
 		return fmt.Errorf("the key %q is no lock: it is not a string", key)
 	case s.pttl == noTTL && s.prefix == "":
 		return fmt.Errorf("the key %q is no lock: it has no TTL; if it is one, pass the start of the key as -prefix", key)
-	case s.pttl == noKey, s.value == "" && s.pttl != noTTL: // The second was acquired between the two reads.
+	case s.pttl == noKey, s.value == "" && s.pttl != noTTL: // An empty value means that it was acquired after the read.
 		return fmt.Errorf("lock %q: %w", s.name, ErrNotFound)
 	case !isOurToken && !s.isShared() && !mayBeForeignLock: // This includes finished work.
 		return fmt.Errorf("the key %q is no lock: its value is not a holder's token", key)

@@ -22,8 +22,8 @@ import (
 type Session struct {
 	ID       string    `json:"id"`
 	Created  time.Time `json:"created"`
-	LastSeen time.Time `json:"last_seen,omitzero"` // its last renewal; data format 1 mostly lacks it
-	Expires  time.Time `json:"expires,omitzero"`   // if it is not used again; zero if the key has no TTL
+	LastSeen time.Time `json:"last_seen,omitzero"` // time of the last renewal; mostly zero for data format 1
+	Expires  time.Time `json:"expires,omitzero"`   // expiry unless the session is used again; zero without a TTL
 
 	// Data has the application's fields as they are stored, if they were asked for.
 	Data map[string]string `json:"data,omitempty"`
@@ -153,8 +153,8 @@ func readSessions(ctx context.Context, c *rediscall.Client, prefix, user string,
 // A Logout is the result of EndSessions.
 type Logout struct {
 	User    string   `json:"user"`
-	IDs     []string `json:"sessions"` // that were ended, or would be
-	Applied bool     `json:"applied"`  // the sessions have ended, and the revocation record is written
+	IDs     []string `json:"sessions"` // sessions that were ended, or would be
+	Applied bool     `json:"applied"`  // whether they have ended and the revocation record is written
 }
 
 // anySession stands for the application's struct. No stored session has this field, so a Store takes
@@ -167,24 +167,27 @@ type anySession struct {
 // with apply it has written the revocation record all the same, because Redis may have evicted the index.
 func (in *Inspector) EndSessions(ctx context.Context, prefix, user string, apply bool) (Logout, error) {
 	result := Logout{User: user, IDs: []string{}}
-	err := checkSessionNames(prefix, user)
-	if err != nil {
+	if err := checkSessionNames(prefix, user); err != nil {
 		return result, err
 	}
 	if apply {
-		err = in.callEndAll(ctx, prefix, user, func(id string) { result.IDs = append(result.IDs, id) })
-		result.Applied = err == nil
+		if err := in.callEndAll(ctx, prefix, user, func(id string) { result.IDs = append(result.IDs, id) }); err != nil {
+			return result, err
+		}
+		result.Applied = true
 	} else {
-		var found []Session
-		found, err = in.sessionsOf(ctx, prefix, user)
+		found, err := in.sessionsOf(ctx, prefix, user)
+		if err != nil {
+			return result, err
+		}
 		for _, s := range found {
 			result.IDs = append(result.IDs, s.ID)
 		}
 	}
-	if err == nil && len(result.IDs) == 0 {
-		err = noSessions(user)
+	if len(result.IDs) == 0 {
+		return result, noSessions(user)
 	}
-	return result, err
+	return result, nil
 }
 
 func (in *Inspector) callEndAll(ctx context.Context, prefix, user string, ended func(id string)) error {
@@ -226,7 +229,7 @@ func (in *Inspector) OtherStoresOf(ctx context.Context, prefix, user string) (Pr
 	return others, err
 }
 
-// sessionKey tells usage whether a key belongs to package session, and whether it should have a TTL.
+// sessionKey reports whether a key belongs to package session, and whether it should have a TTL.
 func sessionKey(key, prefix string) (ours, needsTTL bool) {
 	kind := sessionfmt.KindOf(key, prefix)
 	return kind != sessionfmt.Foreign, kind == sessionfmt.Session || kind == sessionfmt.UserRecord

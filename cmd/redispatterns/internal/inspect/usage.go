@@ -21,10 +21,10 @@ import (
 // A Usage tells what fills Redis. Its numbers are estimates: MEMORY USAGE samples a large key, and a
 // scan can meet a key twice.
 type Usage struct {
-	Packages   []PackageUsage `json:"packages"`    // The four packages come first, and "other" last.
-	Prefixes   []PrefixUsage  `json:"prefixes"`    // These are the largest ones, largest first.
-	Largest    []KeyUsage     `json:"largest"`     // These are the largest keys.
-	WithoutTTL []KeyUsage     `json:"without_ttl"` // These are the largest keys that lack a TTL but should have one.
+	Packages   []PackageUsage `json:"packages"`    // the four packages, then "other"
+	Prefixes   []PrefixUsage  `json:"prefixes"`    // largest prefixes, largest first
+	Largest    []KeyUsage     `json:"largest"`     // largest keys
+	WithoutTTL []KeyUsage     `json:"without_ttl"` // largest keys that lack a TTL but should have one
 
 	// MorePrefixes counts the smaller prefixes that Prefixes leaves out, up to about 10 000.
 	MorePrefixes int `json:"more_prefixes,omitempty"`
@@ -32,7 +32,7 @@ type Usage struct {
 	// Unmeasured counts the keys for which Redis refused MEMORY USAGE. They count as 0 bytes.
 	Unmeasured int64 `json:"unmeasured"`
 
-	// OtherDatabases have keys too, which share the server's memory and are not measured.
+	// OtherDatabases lists the databases whose keys share the server's memory but are not measured.
 	OtherDatabases []int `json:"other_databases,omitempty"`
 }
 
@@ -41,10 +41,10 @@ type PackageUsage struct {
 	Package    string `json:"package"`
 	Keys       int64  `json:"keys"`
 	Bytes      int64  `json:"bytes"`
-	WithoutTTL int64  `json:"without_ttl"` // Only keys that should have a TTL count.
+	WithoutTTL int64  `json:"without_ttl"` // keys that lack a TTL but should have one
 }
 
-// A PrefixUsage sums up the keys of one limiter, or other keys that are equal up to their first colon.
+// A PrefixUsage sums up the keys of one limiter or Once, or keys that are equal up to the next colon.
 type PrefixUsage struct {
 	Prefix string `json:"prefix"`
 	Keys   int64  `json:"keys"`
@@ -61,12 +61,12 @@ const (
 	// usageListLen is the length of each list of the largest things.
 	usageListLen = 10
 
-	// These bound the memory for prefixes. A scan meets keys in random order, so a prefix with many keys is
+	// maxPrefixes and maxPrefixLen bound the memory for prefixes. A scan meets keys in random order, so a prefix with many keys is
 	// nearly always among the first.
 	maxPrefixes, maxPrefixLen = 10_000, 100
 )
 
-// These are the indexes of Usage.Packages.
+// Indexes of Usage.Packages.
 const (
 	sessionRow = iota
 	limitRow
@@ -109,7 +109,7 @@ type keyOwner struct {
 // A usageTally sums up keys in constant memory.
 type usageTally struct {
 	Usage
-	scanned  string // Every key begins with this.
+	scanned  string // prefix of all scanned keys
 	owners   []keyOwner
 	prefixes map[string]*PrefixUsage
 }
@@ -196,7 +196,7 @@ func (t *usageTally) measure(ctx context.Context, client *rediscall.Client, keys
 			cmds = append(cmds, ttls[i])
 		}
 	}
-	_ = client.Pipelined(ctx, cmds...) // Each command has its error.
+	_ = client.Pipelined(ctx, cmds...) // Each command's error is checked below.
 	existing := page[:0]
 	for i, k := range page {
 		switch err := sizes[i].Err(); {

@@ -34,7 +34,7 @@ func (b board) oldKey() string {
 
 func (b board) newKey() string {
 	if b.isWindow() {
-		return b.beside("")
+		return b.newCompanion("")
 	}
 	return b.key()
 }
@@ -45,13 +45,14 @@ func (b board) oldScores() string { return b.oldCompanion(b.oldSuffix + "~r") }
 // oldPacking is the key that says how an EarliestFirst board packs its scores.
 func (b board) oldPacking() string { return b.oldCompanion(b.oldSuffix + "~e") }
 
-// beside returns a companion key of the board or window in format 2.
-func (b board) beside(kind string) string { return b.companion(b.period+kind) + b.label }
+// newCompanion returns a companion key of the board or window in format 2.
+func (b board) newCompanion(kind string) string { return b.companion(b.period+kind) + b.label }
 
 // parseBoard returns the board of a window's key, or of the companion of a tie rule.
 func parseBoard(prefixes []string, key string) (b board, ok bool) {
 	base := oldTieState.ReplaceAllString(key, "")
-	if b.oldSuffix = oldWindow.FindString(base); b.oldSuffix != "" {
+	b.oldSuffix = oldWindow.FindString(base)
+	if b.oldSuffix != "" {
 		base = strings.TrimSuffix(base, b.oldSuffix)
 		letter, date, _ := strings.Cut(b.oldSuffix[1:], ":")
 		switch letter {
@@ -94,9 +95,9 @@ func (u *upgrader) boardTasks(keys []string) (tasks []task) {
 	return append(tasks, u.shardTasks(keys)...)
 }
 
-// format2Trace returns one of the sorted keys that shows that format 2 has written the board of o,
+// format2Evidence returns one of the sorted keys that shows that format 2 has written the board of o,
 // or "".
-func format2Trace(keys []string, o owner) string {
+func format2Evidence(keys []string, o owner) string {
 	for _, kind := range []string{"scores", "numbers", "epoch"} {
 		if _, found := slices.BinarySearch(keys, o.companion(kind)); found {
 			return o.companion(kind)

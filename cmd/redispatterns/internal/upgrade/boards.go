@@ -12,12 +12,12 @@ import (
 // convertBoard converts a board or a window together with the companion of its tie rule. The keys
 // are those of the scan.
 func (u *upgrader) convertBoard(ctx context.Context, b board, keys []string) (string, error) {
-	targets := []string{b.beside("scores"), b.beside("numbers")}
+	targets := []string{b.newCompanion("scores"), b.newCompanion("numbers")}
 	if b.isWindow() {
 		targets = append(targets, b.newKey())
 	}
 	watched := append([]string{b.oldKey(), b.oldScores(), b.oldPacking()}, targets...)
-	staged := false // in any attempt
+	staged := false // whether any attempt has begun a copy
 	change, err := u.transact(ctx, watched, func(tx *transaction) (string, error) {
 		record, err := tx.text(ctx, b.oldPacking())
 		if err != nil {
@@ -48,7 +48,7 @@ func (u *upgrader) convertBoard(ctx context.Context, b board, keys []string) (st
 			return "", err
 		}
 		if isPacked {
-			change, err := u.unpack(ctx, tx, b, packing, format2Trace(keys, b.owner))
+			change, err := u.unpack(ctx, tx, b, packing, format2Evidence(keys, b.owner))
 			staged = staged || tx.staged
 			return change, err
 		}
@@ -70,26 +70,26 @@ func isOldWindow(tx *transaction, b board, keys []string) bool {
 	if !b.isWindow() || !b.tagged() {
 		return b.isWindow()
 	}
-	return tx.expires[b.oldKey()] >= 0 && format2Trace(keys, owner{b.prefix, b.name + b.oldSuffix}) == ""
+	return tx.expires[b.oldKey()] >= 0 && format2Evidence(keys, owner{b.prefix, b.name + b.oldSuffix}) == ""
 }
 
 // expiresLikeABoard reports whether a key that could be a window or a board seems to have the TTL of
 // a board, which counts from the last write. A window expires at the end of its period plus Keep.
 func (u *upgrader) expiresLikeABoard(tx *transaction, b board) bool {
-	return b.tagged() && isOdd(tx.expires[b.oldKey()]) && !u.oddExpiries && !matches(u.Unmixed, b.name)
+	return b.tagged() && isFractional(tx.expires[b.oldKey()]) && !u.fractionalExpiries && !matches(u.Unmixed, b.name)
 }
 
-// isOdd reports whether a key expires, but not on a whole second.
-func isOdd(expires int64) bool { return expires%1000 > 0 }
+// isFractional reports whether a key expires, but not on a whole second.
+func isFractional(expires int64) bool { return expires%1000 > 0 }
 
-// sampleWindowExpiry notes whether even a certain window, of either format, has an odd expiry. Then
-// that is no sign of a board: copying keys to another server shifts their expiry.
+// sampleWindowExpiry notes whether a key that is certainly a window expires off the whole second. If so,
+// such an expiry does not indicate a board: copying keys to another server shifts their expiry.
 func (u *upgrader) sampleWindowExpiry(ctx context.Context, keys []string) error {
 	for _, key := range keys {
 		o, _ := split(u.Boards, key)
 		if b, ok := parseBoard(u.Boards, key); (ok && b.isWindow() && !b.tagged()) || newWindow.MatchString(o.name) {
 			window, err := u.read(ctx, key)
-			u.oddExpiries = isOdd(window.expires)
+			u.fractionalExpiries = isFractional(window.expires)
 			return err
 		}
 	}
@@ -119,14 +119,14 @@ func deleteOrphan(ctx context.Context, tx *transaction, key string) (string, err
 func (u *upgrader) moveBoard(ctx context.Context, tx *transaction, b board, isDense bool) (string, error) {
 	change := moveTo(b.newKey())
 	if !b.isWindow() {
-		change = fmt.Sprintf("move its distinct scores to %q", b.beside("scores"))
+		change = fmt.Sprintf("move its distinct scores to %q", b.newCompanion("scores"))
 		if err := u.checkScores(ctx, tx, b); err != nil {
 			return "", err
 		}
 	}
 	return change, tx.commit(ctx, func(p redis.Pipeliner) {
 		if isDense {
-			p.Rename(ctx, b.oldScores(), b.beside("scores"))
+			p.Rename(ctx, b.oldScores(), b.newCompanion("scores"))
 		}
 		if b.isWindow() {
 			p.Rename(ctx, b.oldKey(), b.newKey())
@@ -141,7 +141,7 @@ func (u *upgrader) checkScores(ctx context.Context, tx *transaction, b board) er
 	stale := ambiguous("both formats have written it: %q does not match its scores", b.oldScores())
 	var distinct int64
 	var last float64
-	err := u.eachChunk(ctx, tx, b.oldKey(), "checked", true, func(rows []redis.Z) error {
+	err := u.eachChunk(ctx, tx, b.oldKey(), "checked", ascending, func(rows []redis.Z) error {
 		from := distinct
 		var want []float64
 		for _, row := range rows {
@@ -165,10 +165,13 @@ func (u *upgrader) checkScores(ctx context.Context, tx *transaction, b board) er
 		return err
 	}
 	stored, err := tx.ZCard(ctx, b.oldScores()).Result()
-	if err == nil && stored != distinct {
+	if err != nil {
+		return err
+	}
+	if stored != distinct {
 		return stale
 	}
-	return err
+	return nil
 }
 
 // registerWindow enters a window in the index by which Windows.Remove finds it.
@@ -182,15 +185,23 @@ func registerWindow(ctx context.Context, p redis.Pipeliner, b board, expires int
 	p.Do(ctx, "pexpireat", index, expires, "gt")
 }
 
+// A readOrder is the direction in which eachChunk reads.
+type readOrder int
+
+const (
+	descending readOrder = iota
+	ascending
+)
+
 // eachChunk reads a sorted set in chunks, and reports its progress with the given verb. Paging by
 // rank is safe, because the transaction fails if the set changes.
-func (u *upgrader) eachChunk(ctx context.Context, tx *transaction, key, verb string, ascending bool, fn func([]redis.Z) error) error {
+func (u *upgrader) eachChunk(ctx context.Context, tx *transaction, key, verb string, order readOrder, fn func([]redis.Z) error) error {
 	total, err := tx.ZCard(ctx, key).Result()
 	if err != nil {
 		return err
 	}
 	read, size := tx.ZRevRangeWithScores, int64(u.chunk)
-	if ascending {
+	if order == ascending {
 		read = tx.ZRangeWithScores
 	}
 	for from := int64(0); from < total; from += size {

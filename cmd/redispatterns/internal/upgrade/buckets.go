@@ -12,22 +12,22 @@ import (
 // newLimitState matches a bucket, a counter or a rule of format 2.
 var newLimitState = regexp.MustCompile(`^b?\d{15,17}( |$)`)
 
-// A census judges token buckets by their neighbors, because a bucket of release 0.2 whose key ends in ~b
+// A bucketCheck judges token buckets by their neighbors, because a bucket of release 0.2 whose key ends in ~b
 // is also a valid bucket of format 1.
 //
 // Converted limits would look like such neighbors to the next run. So before a run converts its first
 // limit, it sets the marker of each bucket that it has accepted.
-type census struct {
+type bucketCheck struct {
 	accepted map[string]int64  // the expiry of each bucket that is taken for format 1
-	doubted  map[string]string // for each other bucket, a key of format 2 that speaks against it
+	suspect  map[string]string // for each other bucket, a neighboring key of format 2
 
 	record    sync.Once
 	recordErr error
 }
 
-// takeCensus reads the limits among the sorted keys. It doubts a bucket whose limiter has a key of
+// classifyBuckets reads the limits among the sorted keys. It suspects a bucket whose limiter has a key of
 // format 2, and a bucket that is the only sign of format 1 among limits of format 2.
-func (u *upgrader) takeCensus(ctx context.Context, keys []string) error {
+func (u *upgrader) classifyBuckets(ctx context.Context, keys []string) error {
 	limits := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return u.limiterOf(key) == owner{} })
 	if !slices.ContainsFunc(limits, func(key string) bool { return strings.HasSuffix(key, "~b") }) {
 		return nil
@@ -56,18 +56,18 @@ func (u *upgrader) takeCensus(ctx context.Context, keys []string) error {
 	// A pair such as u~b and u suggests one client in both formats. It is reported by itself.
 	newKeys = slices.DeleteFunc(newKeys, func(key string) bool { return targets[key] })
 	slices.Sort(newKeys)
-	witnesses := map[owner]string{}
+	newKeyOf := map[owner]string{}
 	for _, key := range newKeys {
-		witnesses[u.limiterOf(key)] = key
+		newKeyOf[u.limiterOf(key)] = key
 	}
-	u.census.accepted, u.census.doubted = buckets, map[string]string{}
+	u.buckets.accepted, u.buckets.suspect = buckets, map[string]string{}
 	for key := range buckets {
-		witness := witnesses[u.limiterOf(key)]
-		if witness == "" && len(targets) == 1 && len(newKeys) > 0 {
-			witness = newKeys[0]
+		newKey := newKeyOf[u.limiterOf(key)]
+		if newKey == "" && len(targets) == 1 && len(newKeys) > 0 {
+			newKey = newKeys[0]
 		}
-		if o, _ := split(u.Limits, key); witness != "" && !matches(u.Unmixed, o.name) {
-			u.census.doubted[key] = witness
+		if o, _ := split(u.Limits, key); newKey != "" && !matches(u.Unmixed, o.name) {
+			u.buckets.suspect[key] = newKey
 			delete(buckets, key)
 		}
 	}
@@ -91,22 +91,22 @@ func hasNewLimitState(v value) bool {
 	return false
 }
 
-// checkCensus returns an ambiguity for a doubted bucket, unless an earlier run has accepted it.
-func (u *upgrader) checkCensus(ctx context.Context, key string) error {
-	witness, doubted := u.census.doubted[key]
-	if !doubted {
+// checkBucket returns an ambiguity for a suspect bucket, unless an earlier run has accepted it.
+func (u *upgrader) checkBucket(ctx context.Context, key string) error {
+	newKey, suspect := u.buckets.suspect[key]
+	if !suspect {
 		return nil
 	}
 	marker, err := u.read(ctx, markerOf(key))
 	if err != nil || marker.keyType != typeNone {
 		return err
 	}
-	return ambiguous("it may be of format 2, like %q; if no key that you pass to a limiter ends in ~b, use -unmixed", witness)
+	return ambiguous("it may be of format 2, like %q; if no key that you pass to a limiter ends in ~b, use -unmixed", newKey)
 }
 
-// recordCensus sets the markers of the accepted buckets, once. They expire with their buckets.
-func (u *upgrader) recordCensus(ctx context.Context) error {
-	c := &u.census
+// markAcceptedBuckets sets the markers of the accepted buckets, once. They expire with their buckets.
+func (u *upgrader) markAcceptedBuckets(ctx context.Context) error {
+	c := &u.buckets
 	c.record.Do(func() {
 		c.recordErr = u.forEach(slices.Sorted(maps.Keys(c.accepted)), "marked %d of %d buckets", func(key string) error {
 			marker := value{typeString, c.accepted[key], map[string]string{"": markerAccepted}}

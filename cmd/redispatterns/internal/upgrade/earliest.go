@@ -24,26 +24,24 @@ var (
 // stagingTTL is how long the unfinished copy of a board outlives a killed run.
 const stagingTTL = time.Hour
 
-func (b board) stagedKey() string     { return b.beside("upgrade") }
-func (b board) stagedNumbers() string { return b.beside("upgradenumbers") }
+func (b board) stagedKey() string         { return b.newCompanion("upgrade") }
+func (b board) stagedTiePrefixes() string { return b.newCompanion("upgradenumbers") }
 
 func matches(pattern *regexp.Regexp, name string) bool {
 	return pattern != nil && pattern.MatchString(name)
 }
 
 // unpack converts an EarliestFirst board. It builds a copy in chunks, and swaps that in with the
-// transaction that deletes the packing record. So no score is unpacked twice. The trace is the
-// result of format2Trace.
-func (u *upgrader) unpack(ctx context.Context, tx *transaction, b board, p packing, trace string) (string, error) {
+// transaction that deletes the packing record. So no score is unpacked twice. The evidence is the
+// result of format2Evidence.
+func (u *upgrader) unpack(ctx context.Context, tx *transaction, b board, p packing, evidence string) (string, error) {
 	p.lowestFirst = matches(u.LowestFirst, b.name)
-	s := &survey{packing: p}
-	err := u.checkPacked(ctx, tx, b, s, trace)
-	if err == nil {
-		err = checkEviction(ctx, tx)
-	}
+	s := &scoreCheck{packing: p}
+	err := u.checkUnpack(ctx, tx, b, s, evidence)
 	if reason, ok := errors.AsType[ambiguity](err); ok {
 		return "", reason + ambiguity(s.preview()) // The preview helps the operator to decide on -unmixed.
-	} else if err != nil {
+	}
+	if err != nil {
 		return "", err
 	}
 	change := "unpack the scores, " + p.order()
@@ -54,7 +52,7 @@ func (u *upgrader) unpack(ctx context.Context, tx *transaction, b board, p packi
 	if !u.Apply {
 		return change, nil
 	}
-	hasNumbers, err := u.stage(ctx, tx, b, p)
+	hasTiePrefixes, err := u.stage(ctx, tx, b, p)
 	if err != nil {
 		return "", err
 	}
@@ -70,16 +68,24 @@ func (u *upgrader) unpack(ctx context.Context, tx *transaction, b board, p packi
 		}
 		pipe.Unlink(ctx, b.oldKey(), b.oldPacking()) // RENAME would block Redis while it frees the board
 		install(b.stagedKey(), b.newKey())
-		if hasNumbers {
-			install(b.stagedNumbers(), b.beside("numbers"))
+		if hasTiePrefixes {
+			install(b.stagedTiePrefixes(), b.newCompanion("numbers"))
 		}
 		registerWindow(ctx, pipe, b, expires)
 	})
 }
 
+// checkUnpack returns an ambiguity if unpacking would endanger the board or other keys.
+func (u *upgrader) checkUnpack(ctx context.Context, tx *transaction, b board, s *scoreCheck, evidence string) error {
+	if err := u.checkPacked(ctx, tx, b, s, evidence); err != nil {
+		return err
+	}
+	return checkEviction(ctx, tx)
+}
+
 // checkPacked returns an ambiguity if unpacking might destroy scores or reverse ties.
-func (u *upgrader) checkPacked(ctx context.Context, tx *transaction, b board, s *survey, trace string) error {
-	err := u.eachChunk(ctx, tx, b.oldKey(), "checked", s.lowestFirst, func(rows []redis.Z) error {
+func (u *upgrader) checkPacked(ctx context.Context, tx *transaction, b board, s *scoreCheck, evidence string) error {
+	err := u.eachChunk(ctx, tx, b.oldKey(), "checked", s.bestFirst(), func(rows []redis.Z) error {
 		for _, row := range rows {
 			if err := s.add(row.Member.(string), row.Score); err != nil {
 				return err
@@ -101,8 +107,8 @@ func (u *upgrader) checkPacked(ctx context.Context, tx *transaction, b board, s 
 	switch {
 	case b.isWindow(): // format 2 writes windows under other keys
 		return nil
-	case trace != "":
-		return writtenByBoth(trace)
+	case evidence != "":
+		return writtenByBoth(evidence)
 	case recordExpires >= 0 && tx.expires[b.oldKey()] > recordExpires+time.Second.Milliseconds():
 		return ambiguous("both formats have written it: its TTL was renewed without that of %q", b.oldPacking())
 	}
@@ -110,7 +116,7 @@ func (u *upgrader) checkPacked(ctx context.Context, tx *transaction, b board, s 
 }
 
 // checkEviction returns an ambiguity if Redis might evict keys to make room for a copy. Several
-// boards are copied at once, so the margin is for all of them: a copy with its tie numbers needs
+// boards are copied at once, so the margin is for all of them: a copy with its tie prefixes needs
 // less than three times the memory of its board.
 func checkEviction(ctx context.Context, tx *transaction) error {
 	info, err := topology.Fields(ctx, tx, "info")
@@ -135,26 +141,26 @@ func checkEviction(ctx context.Context, tx *transaction) error {
 func (u *upgrader) removeCopy(ctx context.Context, b board) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if err := u.client.Unlink(ctx, b.stagedKey(), b.stagedNumbers()).Err(); err != nil {
+	if err := u.client.Unlink(ctx, b.stagedKey(), b.stagedTiePrefixes()).Err(); err != nil {
 		u.leftovers.Log(ctx, slog.LevelWarn, "upgrade: could not remove the copy of a board; it expires in an hour",
 			"key", b.stagedKey(), "err", err)
 	}
 }
 
 // stage writes the converted copy of a board, and adds it to the watched keys.
-func (u *upgrader) stage(ctx context.Context, tx *transaction, b board, p packing) (hasNumbers bool, err error) {
-	staged := []string{b.stagedKey(), b.stagedNumbers()}
+func (u *upgrader) stage(ctx context.Context, tx *transaction, b board, p packing) (hasTiePrefixes bool, err error) {
+	staged := []string{b.stagedKey(), b.stagedTiePrefixes()}
 	tx.staged = true
 	// What a killed run has left may be outdated, or in the other order.
 	if err := tx.Unlink(ctx, staged...).Err(); err != nil {
 		return false, err
 	}
-	n := numberer{lowestFirst: p.lowestFirst}
-	err = u.eachChunk(ctx, tx, b.oldKey(), "converted", p.lowestFirst, func(rows []redis.Z) error {
+	n := tiePrefixer{lowestFirst: p.lowestFirst}
+	err = u.eachChunk(ctx, tx, b.oldKey(), "converted", p.bestFirst(), func(rows []redis.Z) error {
 		args := []any{stagingTTL.Milliseconds()}
 		for _, row := range rows {
 			score, _ := p.unpack(row.Score)
-			args = append(args, score, n.number(row.Member.(string), score), row.Member)
+			args = append(args, score, n.prefixFor(row.Member.(string), score), row.Member)
 		}
 		return stageScript.Run(ctx, tx, staged, args...).Err()
 	})
@@ -165,12 +171,12 @@ func (u *upgrader) stage(ctx context.Context, tx *transaction, b board, p packin
 		return false, err
 	}
 	pipe := tx.Pipeline()
-	members, numbered := pipe.ZCard(ctx, b.stagedKey()), pipe.HLen(ctx, b.stagedNumbers())
+	members, prefixed := pipe.ZCard(ctx, b.stagedKey()), pipe.HLen(ctx, b.stagedTiePrefixes())
 	if _, err := pipe.Exec(ctx); err != nil {
 		return false, err
 	}
-	if members.Val() != n.members || numbered.Val() != n.numbered {
+	if members.Val() != n.members || prefixed.Val() != n.prefixed {
 		return false, redis.TxFailedErr // the copy was evicted, or a second run has reset it
 	}
-	return n.numbered > 0, nil
+	return n.prefixed > 0, nil
 }

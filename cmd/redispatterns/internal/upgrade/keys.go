@@ -14,7 +14,7 @@ import (
 // pageTimeout limits one SCAN. A migration would rather wait than fail.
 const pageTimeout = time.Minute
 
-// scan returns the keys of all masters that have one of the prefixes, sorted, and the prefixes that
+// scan returns the keys of all primaries that have one of the prefixes, sorted, and the prefixes that
 // no key has. It filters here instead of with MATCH, which would take two passes per prefix.
 func (u *upgrader) scan(ctx context.Context) (keys, unused []string, err error) {
 	prefixes := slices.Concat(u.Boards, u.Limits, u.Locks, u.PersistentSessions)

@@ -117,18 +117,18 @@ func (u *upgrader) convertLimit(ctx context.Context, k limitKey, keys []string) 
 	if !ok {
 		return "", err
 	}
-	if err := u.checkRivals(ctx, k, keys); err != nil {
+	if err := u.checkSameTarget(ctx, k, keys); err != nil {
 		return "", err
 	}
-	if err := u.checkCensus(ctx, k.key); err != nil {
+	if err := u.checkBucket(ctx, k.key); err != nil {
 		return "", err
 	}
 	return moveTo(k.target), u.transfer(ctx, k.key, old, k.target, converted)
 }
 
-// checkRivals returns an ambiguity if another of the sorted keys has the same target. In format 1,
+// checkSameTarget returns an ambiguity if another of the sorted keys has the same target. In format 1,
 // limiters of different algorithms could share a name.
-func (u *upgrader) checkRivals(ctx context.Context, k limitKey, keys []string) error {
+func (u *upgrader) checkSameTarget(ctx context.Context, k limitKey, keys []string) error {
 	for _, suffix := range []string{"~b", "~c", "~m"} {
 		key := k.target + suffix
 		if _, found := slices.BinarySearch(keys, key); !found || key == k.key {
@@ -138,8 +138,8 @@ func (u *upgrader) checkRivals(ctx context.Context, k limitKey, keys []string) e
 		if err != nil {
 			return err
 		}
-		rival, _ := parseLimitKey(key)
-		if _, isFormat1, _ := rival.converted(v); isFormat1 {
+		other, _ := parseLimitKey(key)
+		if _, isFormat1, _ := other.converted(v); isFormat1 {
 			return ambiguous("%q has the same target %q, because two limiters shared a name", key, k.target)
 		}
 	}

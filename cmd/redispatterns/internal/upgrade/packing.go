@@ -12,7 +12,7 @@ import (
 type packing struct {
 	since, until, resolution int64 // milliseconds
 	bits                     int
-	lowestFirst              bool // not stored: the operator tells
+	lowestFirst              bool // order given by the operator, because format 1 does not store it
 }
 
 func parsePacking(record string) (p packing, ok bool) {
@@ -37,16 +37,24 @@ func (p packing) order() string {
 	return "highest first"
 }
 
+// bestFirst returns the order in which the best member is read first.
+func (p packing) bestFirst() readOrder {
+	if p.lowestFirst {
+		return ascending
+	}
+	return descending
+}
+
 // clockSlack is how far the clock of Redis may have been set back, by a failover for example.
 const clockSlack = time.Minute
 
-// A survey looks for signs that a board has the other order, or plain scores among the packed ones.
+// A scoreCheck looks for signs that a board has the other order, or plain scores among the packed ones.
 // Every integer can be unpacked, so the signs are implausible times.
-type survey struct {
+type scoreCheck struct {
 	packing
 	latest  sample
 	first   []string // the best three members with their scores
-	nonzero bool     // some score is not 0
+	nonzero bool     // whether any score is not 0
 
 	// A small plain score unpacks to an early time, with the score 0 if the lowest is first and −1
 	// otherwise. These are the earliest members with that score and with any other.
@@ -59,7 +67,7 @@ type sample struct {
 	tick   int64
 }
 
-func (s *survey) add(member string, stored float64) error {
+func (s *scoreCheck) add(member string, stored float64) error {
 	if stored != math.Trunc(stored) || math.Abs(stored) > 1<<53 {
 		return ambiguous("both formats have written it: %q has the plain score %v", member, stored)
 	}
@@ -82,7 +90,7 @@ func (s *survey) add(member string, stored float64) error {
 }
 
 // preview returns a clause with the first members as they will read after the conversion.
-func (s *survey) preview() string {
+func (s *scoreCheck) preview() string {
 	if len(s.first) == 0 {
 		return ""
 	}
@@ -90,7 +98,7 @@ func (s *survey) preview() string {
 }
 
 // checkTimes returns an ambiguity if a member was written at an impossible time.
-func (s *survey) checkTimes(now time.Time) error {
+func (s *scoreCheck) checkTimes(now time.Time) error {
 	end := min(now.Add(clockSlack).UnixMilli(), s.until-1)
 	if s.latest.tick > (end-s.since)/s.resolution {
 		return ambiguous("read as %s, %q has an impossible time: either -lowest-first is wrong, or both formats have written the board",
@@ -102,7 +110,7 @@ func (s *survey) checkTimes(now time.Time) error {
 // checkSmall returns an ambiguity if a value that could be a plain score unpacks to a time
 // before all other members, or if all values could be plain scores. Plain scores below 2^bits all
 // unpack to 0.
-func (s *survey) checkSmall() error {
+func (s *scoreCheck) checkSmall() error {
 	small, other := s.earliestSmall, s.earliestOther
 	lead := (other.tick - small.tick) * s.resolution
 	if small.member != "" && (other.member == "" || lead > clockSlack.Milliseconds()) {
@@ -114,32 +122,32 @@ func (s *survey) checkSmall() error {
 	return nil
 }
 
-// A numberer gives members the tie numbers of format 2. It must see them best first.
-type numberer struct {
+// A tiePrefixer gives members the tie prefixes of format 2. It must see them best first.
+type tiePrefixer struct {
 	lowestFirst       bool
-	score, next       int64 // of the current tie
-	members, numbered int64
+	score, next       int64 // score and next position of the current tie
+	members, prefixed int64
 }
 
-// number returns the ten bytes that sort a member behind the earlier ones of its tie. The first of
-// a tie needs none, unless its name begins like a number.
-func (n *numberer) number(member string, score int64) string {
-	number, step := []byte("\x00ooooooooo"), int64(-1)
+// prefixFor returns the ten bytes that sort a member behind the earlier ones of its tie. The first of
+// a tie needs none, unless its name begins like a tie prefix.
+func (n *tiePrefixer) prefixFor(member string, score int64) string {
+	prefix, step := []byte("\x00ooooooooo"), int64(-1)
 	if n.lowestFirst {
-		number, step = []byte("\xff000000000"), 1
+		prefix, step = []byte("\xff000000000"), 1
 	}
 	n.members++
 	if n.members == 1 || score != n.score {
 		n.score, n.next = score, 0
-		if member == "" || member[0] != number[0] {
+		if member == "" || member[0] != prefix[0] {
 			return ""
 		}
 	}
 	const base = 'o' - '0' + 1
-	for i, rest := len(number)-1, n.next; rest > 0; i, rest = i-1, rest/base {
-		number[i] += byte(step * (rest % base))
+	for i, rest := len(prefix)-1, n.next; rest > 0; i, rest = i-1, rest/base {
+		prefix[i] += byte(step * (rest % base))
 	}
 	n.next++
-	n.numbered++
-	return string(number)
+	n.prefixed++
+	return string(prefix)
 }

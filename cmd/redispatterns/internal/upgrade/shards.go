@@ -15,7 +15,7 @@ const begunSuffix = " upgrading"
 type shardedBoard struct {
 	owner
 	parts    []shardPart
-	newShard string // any shard of format 2
+	newShard string // key of any shard of format 2
 }
 
 // A shardPart is a shard of format 1, or one generation of the shard's IncrementOnce operations.

@@ -22,7 +22,7 @@ const (
 type transaction struct {
 	*redis.Tx
 	apply   bool
-	staged  bool // it has begun to write the copy of a board
+	staged  bool // whether writing the copy of a board has begun
 	types   map[string]keyType
 	expires map[string]int64 // Unix milliseconds; negative without a TTL
 }

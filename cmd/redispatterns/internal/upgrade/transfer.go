@@ -19,7 +19,7 @@ var (
 	valueScript = redis.NewScript(valueLua)
 )
 
-// A value is a string or a small hash. Of other keys it has only the type and the expiry.
+// A value is a string or a small hash. For other keys, only the type and the expiry are set.
 type value struct {
 	keyType keyType
 	expires int64             // Unix milliseconds; negative without a TTL
@@ -66,7 +66,7 @@ func (u *upgrader) runValueScript(ctx context.Context, verb valueVerb, v value, 
 
 // The values of a marker.
 const (
-	markerAccepted = "accepted" // see census
+	markerAccepted = "accepted" // see bucketCheck
 	markerBegun    = "begun"    // see transfer
 )
 
@@ -98,21 +98,25 @@ func (u *upgrader) transfer(ctx context.Context, from string, old value, to stri
 	if !u.Apply {
 		return nil
 	}
-	if err := u.recordCensus(ctx); err != nil {
+	if err := u.markAcceptedBuckets(ctx); err != nil {
 		return err
 	}
 	if err := u.client.Do(ctx, setArgs(marker, markerBegun, old.expires)...).Err(); err != nil {
 		return err
 	}
-	if target, err = u.runValueScript(ctx, verbCreate, converted, to); err != nil {
+	target, err = u.runValueScript(ctx, verbCreate, converted, to)
+	if err != nil {
 		return err
 	}
 	if expired := target.keyType == typeNone; !expired && !target.sameContent(converted) {
 		return targetExists(to)
 	}
 	left, err := u.runValueScript(ctx, verbDelete, old, from, marker)
-	if err == nil && left.keyType != typeNone {
+	if err != nil {
+		return err
+	}
+	if left.keyType != typeNone {
 		return errInUse
 	}
-	return err
+	return nil
 }

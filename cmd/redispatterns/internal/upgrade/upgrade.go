@@ -1,7 +1,7 @@
 // Package upgrade converts the data of release 0.1 (format 1) to the format of later releases
 // (format 2). docs/upgrading-from-0.1.md describes it for operators.
 //
-// Run scans all masters, groups the keys that are named like format 1 into tasks, and runs those. A
+// Run scans all primaries, groups the keys that are named like format 1 into tasks, and runs those. A
 // name alone proves little, because format 2 allows names that format 1 reserved. So each task
 // checks the content first.
 //
@@ -40,12 +40,12 @@ type Options struct {
 	// Apply converts the data. Without it, Run only reports what it would do.
 	Apply bool
 
-	// Report receives each outcome, and Progress a line about the work in hand. Either may be nil.
+	// Report receives each outcome, and Progress a line about the current step. Either may be nil.
 	// They are never called concurrently.
 	Report   func(Outcome)
 	Progress func(string)
 
-	workers, chunk int // tests lower them
+	workers, chunk int // concurrency and members per command; tests lower both
 }
 
 const (
@@ -73,14 +73,14 @@ func (o Options) Validate() error {
 // An Outcome is what became of a key of format 1, together with its companions.
 type Outcome struct {
 	Key       string
-	Ambiguous bool   // the key was left alone
+	Ambiguous bool   // whether the key was left alone
 	Detail    string // the change, or the reason for leaving the key alone
 }
 
 // A Summary counts the outcomes of a run.
 type Summary struct {
 	Converted, Ambiguous int
-	UnusedPrefixes       []string // no key of either format has them, so they may be mistyped
+	UnusedPrefixes       []string // prefixes that match no key of either format, and may be mistyped
 }
 
 // A task converts one key with its companions.
@@ -109,14 +109,14 @@ type upgrader struct {
 	client     redis.UniversalClient
 	progressMu sync.Mutex
 
-	census      census
-	oddExpiries bool // see sampleWindowExpiry
+	buckets            bucketCheck
+	fractionalExpiries bool // whether windows expire off the whole second; see sampleWindowExpiry
 
-	leftovers logging.Throttle
+	leftovers logging.Throttle // warnings about copies that could not be removed
 }
 
-// Run converts the data, or plans that. It stops at the first error of Redis, and can then be run
-// again. Ambiguous data is no error: the Summary counts it.
+// Run converts the data, or only reports the plan without Options.Apply. It stops at the first error of Redis, and can then be run
+// again. Ambiguous data is not an error: the Summary counts it.
 func Run(ctx context.Context, client redis.UniversalClient, opts Options) (Summary, error) {
 	if err := opts.Validate(); err != nil {
 		return Summary{}, err
@@ -127,7 +127,7 @@ func Run(ctx context.Context, client redis.UniversalClient, opts Options) (Summa
 	if err != nil {
 		return Summary{}, fmt.Errorf("scan: %w", err)
 	}
-	if err := u.takeCensus(ctx, keys); err != nil {
+	if err := u.classifyBuckets(ctx, keys); err != nil {
 		return Summary{}, fmt.Errorf("read the limits: %w", err)
 	}
 	if err := u.sampleWindowExpiry(ctx, keys); err != nil {
@@ -170,7 +170,7 @@ func (u *upgrader) runBatch(ctx context.Context, batch []task, summary *Summary)
 	return failure
 }
 
-// forEach calls fn concurrently, until it fails. The format of the progress takes two counts.
+// forEach calls fn concurrently, until it fails. The progress format takes the numbers of done and of all keys.
 func (u *upgrader) forEach(keys []string, progress string, fn func(key string) error) error {
 	done := 0
 	for batch := range slices.Chunk(keys, u.workers) {
