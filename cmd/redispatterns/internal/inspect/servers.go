@@ -51,13 +51,13 @@ func (in *Inspector) placement(ctx context.Context) (string, error) {
 		if !topology.IsCluster(in.Client) {
 			return facts, nil
 		}
-		slots, err := rediscall.Do(ctx, c, "", redis.NewClusterSlotsCmd, "cluster", "slots")
+		shards, err := rediscall.Do(ctx, c, "", redis.NewClusterShardsCmd, "cluster", "shards")
 		if err != nil && !rediscall.IsServerError(err) {
 			return nil, err
 		}
-		for _, s := range slots {
-			if len(s.Nodes) > 0 {
-				facts = append(facts, fmt.Sprintln(s.Start, s.End, s.Nodes[0].ID))
+		for _, shard := range shards {
+			for _, node := range shard.Nodes {
+				facts = append(facts, fmt.Sprintln(node.ID, shard.Slots))
 			}
 		}
 		return facts, nil
