@@ -7,6 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns/internal/rediscall"
+	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // The states of a call. It leaves queued once, for one of the others.
@@ -43,11 +44,12 @@ func (*clone) NoRetry() bool { return true }
 
 // Args marks the call as sent, because go-redis cannot write a command without its arguments.
 //
-// A withdrawn command cannot leave a pipeline that waits for a connection. It becomes a HELLO with
-// a version that no server has. That changes nothing, and every ACL allows it.
+// A withdrawn command cannot be removed from a pipeline that waits for a connection, so it becomes a
+// no-op whose reply nobody reads. HELLO will not do: with a client-side cache, go-redis refuses a whole
+// pipeline that contains one with arguments.
 func (c *clone) Args() []any {
 	if !c.call.state.CompareAndSwap(queued, sent) && c.call.state.Load() == withdrawn {
-		c.Cmder = redis.NewCmd(context.Background(), "hello", 0)
+		c.Cmder = redis.NewCmd(context.Background(), topology.NoOp()...)
 	}
 	return c.Cmder.Args()
 }

@@ -2,6 +2,7 @@ package batch_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/batch"
+	"github.com/redispatterns/redispatterns/internal/clock"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 )
@@ -93,6 +95,46 @@ func TestCallThatLeavesBeforeItIsSentIsNeverExecuted(t *testing.T) {
 		run(t, server.Client(t, asConnect, onePool, func(o *redis.Options) { o.Username, o.Password = "app", "pw" }))
 		require.Empty(t, redistest.Must[[]*redis.ACLLogEntry](t)(admin.ACLLog(t.Context(), 10).Result()))
 	})
+}
+
+// One batched client, one rediscall.Client and one Clock serve both primaries.
+func TestHangingPrimaryDoesNotAffectTheOthers(t *testing.T) {
+	redistest.Slow(t)
+	ctx, cluster := t.Context(), redistest.OwnCluster(t, 2, time.Hour)
+	for _, obeysDeadlines := range []bool{true, false} {
+		c := cluster.Client(t, func(o *redis.ClusterOptions) {
+			o.ContextTimeoutEnabled, o.ReadTimeout, o.PoolSize = obeysDeadlines, time.Hour, 1000
+		})
+		require.NoError(t, batch.Force(c))
+		s := newSender(t, c)
+		serverTime := clock.New(s.Client)
+		const sick, healthy = "a", "b" // in the slots 15495 and 3300
+		for _, key := range []string{sick, healthy} {
+			redistest.Must[int64](t)(s.add(ctx, key, 1))
+		}
+		primary := redistest.Must[redistest.Shard](t)(cluster.ShardOf(ctx, sick)).Master
+		require.NoError(t, primary.Pause())
+
+		var stuck sync.WaitGroup
+		stuck.Go(func() { _, _ = serverTime.Now(ctx, sick) })
+		for range 3 { // more calls than rediscall abandons for one server
+			crowd(func(int) {
+				short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+				defer cancel()
+				_, err := s.add(short, sick, 1)
+				assert.Error(t, err)
+			})
+		}
+		crowd(func(int) {
+			stuck.Go(func() { _, _ = s.read(ctx, sick) })
+			_, errTime := serverTime.Now(ctx, healthy)
+			_, errAdd := s.add(ctx, healthy, 1)
+			_, errRead := s.read(ctx, healthy)
+			assert.NoError(t, errors.Join(errTime, errAdd, errRead))
+		})
+		require.NoError(t, primary.Resume())
+		stuck.Wait()
+	}
 }
 
 func TestFullPoolIsWaitedForOnce(t *testing.T) {

@@ -63,11 +63,15 @@ func repeat[T any](
 }
 
 // discardDeadConns tries the idle connections to the server of key until one works. Otherwise each
-// dead one would cost another call that cannot be retried. Every ACL allows HELLO.
+// dead one would cost another call that cannot be retried.
 func (c *Client) discardDeadConns(ctx context.Context, key string) {
 	server, idle := topology.IdleConns(ctx, c.Redis, key)
+	probe := topology.Hello(server) // preferred, because a trace does not show it as a failure
+	if probe == nil {
+		probe = topology.NoOp()
+	}
 	for range idle {
-		if !isDisconnect(server.Process(ctx, noRetry{redis.NewCmd(ctx, topology.Hello(server)...)})) {
+		if !isDisconnect(server.Process(ctx, noRetry{redis.NewCmd(ctx, probe...)})) {
 			return
 		}
 	}
