@@ -15,40 +15,51 @@ import (
 )
 
 const (
-	roleRound   = 10 * time.Second      // how often the connections in use are asked for their server's role
-	roleTimeout = 10 * time.Second      // for asking, and for closing connections to a replica
-	roleSlack   = 50 * time.Millisecond // how long a caller waits for the answer, beyond two round trips
+	roleRound   = 10 * time.Second      // interval between checks of a connection in use
+	roleTimeout = 10 * time.Second      // time limit for checking one connection and closing it
+	roleSlack   = 10 * time.Millisecond // time that a caller waits for a check, beyond two round trips
 
-	// searchFactor multiplies the questions of a round that has found a replica. In a busy pool each
-	// question meets a random connection, so one question per connection would miss a third of them.
+	// searchFactor multiplies the checks of a round that has found a replica. In a busy pool each check
+	// gets a random connection, so one check per connection would miss a third of them.
 	searchFactor = 4
 )
 
 // leaveDemoted makes c close connections whose server has become a replica. go-redis does so only
-// after a refused write, so a process that only reads would stay on a demoted primary.
+// after a refused write, so a process that only reads would stay on a demoted primary. roundTrip is
+// a first estimate of the latency to the server, and may be too high.
 //
 // ConnMaxLifetime would be simpler, but it closes working connections even when no new one can be
 // opened: after a password has changed, or while all Sentinels are down.
-func leaveDemoted(c *redis.Client, round time.Duration) {
-	c.AddHook(&roleWatch{client: c, began: time.Now(), period: round})
+func leaveDemoted(c *redis.Client, round, roundTrip time.Duration) {
+	w := &roleWatch{client: c, began: time.Now(), period: round, fifo: c.Options().PoolFIFO}
+	w.roundTrip.Store(int64(roundTrip))
+	c.AddHook(w)
 }
 
-// A roleWatch is a hook that now and then sends HELLO after a call. The pool hands out the connection
-// that came back last, so HELLO takes the one that the call has used. One answer does not stand for
-// all, because a pool can have connections from before and after a failover. So each round asks as
-// often as there are concurrent calls. An idle client sends nothing and has no goroutine.
+// A roleWatch is a hook that checks the server's role by sending HELLO after some calls. An idle client
+// sends nothing and has no goroutine.
+//
+// A pool can hold connections from before and after a failover, so one reply does not speak for all.
+// Time is divided into rounds, and each round has a budget of one check for each connection in use:
+//
+//   - The default pool hands out the connection that was returned last, so a check gets the one that
+//     the call has just used. As many connections are in use as there are concurrent calls.
+//   - A FIFO pool uses all its connections in turn, so the checks walk through the idle ones.
 type roleWatch struct {
 	client *redis.Client
 	began  time.Time
-	period time.Duration // of a round
+	period time.Duration // length of a round
+	fifo   bool          // whether the client has PoolFIFO
 
-	calls atomic.Int32 // under way
-	round atomic.Int64 // counted from began; round 0 asks nothing, because Open has just done so
-	asked atomic.Int32 // in this round
-	found atomic.Bool  // this round has met a replica
+	calls     atomic.Int32 // number of calls in flight
+	roundTrip atomic.Int64 // usual duration of a check, in nanoseconds
 
-	// covered is true once this round has asked as often as the pool has connections. With Batch or a
-	// small pool there are always more calls than that, and each would lock the pool to count them.
+	round        atomic.Int64 // current round; round 0 has no checks, because Open has just made one
+	checks       atomic.Int32 // number of checks in this round
+	foundReplica atomic.Bool  // whether a check of this round has found a replica
+
+	// covered is true once this round has made as many checks as the pool has connections. With Batch or
+	// a small pool there are always more calls than that, and each would lock the pool to count them.
 	covered atomic.Bool
 
 	demotions, failures logging.Throttle
@@ -68,89 +79,126 @@ func (w *roleWatch) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Pr
 	}
 }
 
-// asking marks the context of the watch's own commands.
-type asking struct{}
+// roleCheckKey marks the context of the watch's own commands.
+type roleCheckKey struct{}
 
-// around makes a call, and then asks for the role if a question is due.
+// around makes a call, and then starts a check if one is due.
+//
+// The caller waits for that check, or else its next call would compete for the same connection. It waits
+// for two usual round trips at most, however long its own call took: that call may have been a blocking
+// one, or Redis may be paused.
 func (w *roleWatch) around(ctx context.Context, call func() error) error {
 	calls, start := w.calls.Add(1), time.Since(w.began)
 	defer w.calls.Add(-1)
 	err := call()
-	if !w.isDue(start, calls) || ctx.Value(asking{}) != nil {
+	if !w.isDue(start, calls) || ctx.Value(roleCheckKey{}) != nil {
 		return err
 	}
 	if err != nil && !rediscall.IsServerError(err) {
-		return err // The call has left no connection to ask.
+		return err // The call has left no connection to check.
 	}
-	took := time.Since(w.began) - start
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < took+took/2 {
+	roundTrip := min(time.Since(w.began)-start, time.Duration(w.roundTrip.Load()))
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < roundTrip+roundTrip/2 {
 		return err // The caller has no time for another round trip.
 	}
-	pool := w.client.PoolStats()
-	if w.asked.Load() >= int32(pool.TotalConns) {
-		w.covered.Store(true)
+	idle, ok := w.reserveCheck(calls)
+	if !ok {
+		return err
 	}
-	// Without an idle connection, HELLO would open one, which says nothing about the others.
-	if asked := w.asked.Load(); pool.IdleConns > 0 && asked < w.questions(min(calls, int32(pool.TotalConns))) &&
-		w.asked.CompareAndSwap(asked, asked+1) {
-		w.ask(ctx, int(pool.IdleConns), asked == 0, 2*took+roleSlack)
+	maxWait := 2*roundTrip + roleSlack
+	checked, release := context.WithCancel(ctx)
+	defer release()
+	go w.checkIdle(ctx, idle, maxWait, release)
+	select {
+	case <-checked.Done():
+	case <-time.After(maxWait):
 	}
 	return err
 }
 
-// isDue begins a new round if it is time, and reports whether the round may have a question left.
+// isDue begins a new round if it is time, and reports whether the round may have a check left. It does
+// not lock the pool.
 func (w *roleWatch) isDue(now time.Duration, calls int32) bool {
 	round := int64(now / w.period)
 	if last := w.round.Load(); round > last && w.round.CompareAndSwap(last, round) {
-		w.asked.Store(0)
-		w.found.Store(false)
+		w.checks.Store(0)
+		w.foundReplica.Store(false)
 		w.covered.Store(false)
 	}
-	return round > 0 && (w.found.Load() || !w.covered.Load()) && w.asked.Load() < w.questions(calls)
-}
-
-// questions returns how often this round asks if the given number of connections is in use.
-func (w *roleWatch) questions(busy int32) int32 {
-	if w.found.Load() {
-		return searchFactor * busy
+	if round == 0 || (w.covered.Load() && !w.foundReplica.Load()) {
+		return false
 	}
-	return busy
+	return w.fifo || w.checks.Load() < w.budget(calls)
 }
 
-// ask closes idle connections until one leads to a primary. The caller waits a little, or its next
-// call would take the connection first. Its deadline does not apply: a timeout closes a connection.
-func (w *roleWatch) ask(ctx context.Context, idle int, isFirst bool, patience time.Duration) {
-	own, done := context.WithTimeout(context.WithValue(context.WithoutCancel(ctx), asking{}, true), roleTimeout)
-	go func() {
-		defer done()
-		// In a pool that rotates, every idle connection is in use in its turn. One question visits them all.
-		rotates := w.client.Options().PoolFIFO && (isFirst || w.found.Load())
-		for range idle {
-			demoted, err := w.closeIfDemoted(own)
-			w.report(own, demoted, err)
-			if err != nil || (!demoted && !rotates) {
-				return
-			}
+// budget returns the number of checks in this round, given the number of connections in use.
+func (w *roleWatch) budget(inUse int32) int32 {
+	if w.foundReplica.Load() {
+		return searchFactor * inUse
+	}
+	return inUse
+}
+
+// reserveCheck takes one check from the budget, and returns the number of idle connections. It fails if
+// none is idle, because HELLO would then open a new connection, which says nothing about the others.
+func (w *roleWatch) reserveCheck(calls int32) (idle int, ok bool) {
+	pool := w.client.PoolStats()
+	checks, inUse := w.checks.Load(), int32(pool.TotalConns)
+	if checks >= inUse {
+		w.covered.Store(true)
+	}
+	if !w.fifo {
+		inUse = min(inUse, calls)
+	}
+	if pool.IdleConns == 0 || checks >= w.budget(inUse) {
+		return 0, false
+	}
+	return int(pool.IdleConns), w.checks.CompareAndSwap(checks, checks+1)
+}
+
+// checkIdle closes idle connections until one leads to a primary, and then calls release. In a FIFO pool
+// it continues while the budget lasts. It checks at most idle connections.
+func (w *roleWatch) checkIdle(ctx context.Context, idle int, maxWait time.Duration, release func()) {
+	defer release()
+	// The caller's deadline does not apply, because a timeout closes a connection.
+	ctx = context.WithValue(context.WithoutCancel(ctx), roleCheckKey{}, true)
+	for left := idle - 1; left >= 0; left-- {
+		began := time.Now()
+		demoted, err := w.closeIfDemoted(ctx)
+		w.report(ctx, demoted, err)
+		if err != nil {
+			return
 		}
-	}()
-	select {
-	case <-own.Done():
-	case <-ctx.Done():
-	case <-time.After(patience):
+		if demoted {
+			continue
+		}
+		// The cap lets the estimate follow a server that has moved away, but not one slow reply.
+		w.roundTrip.Store(int64(min(time.Since(began), maxWait)))
+		release()
+		if !w.fifo || left == 0 {
+			return
+		}
+		if _, ok := w.reserveCheck(0); !ok { // a FIFO pool's budget does not depend on the calls
+			return
+		}
 	}
 }
 
-// closeIfDemoted asks one connection. Every ACL allows HELLO and QUIT.
+// closeIfDemoted checks one connection, and reports whether it has closed it. Every ACL allows HELLO and QUIT.
 func (w *roleWatch) closeIfDemoted(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
+	defer cancel()
 	conn := oneTry{w.client.Conn()}
 	defer conn.Close()
-	if replica, err := topology.IsReplica(ctx, w.client, conn); !replica {
+	replica, err := topology.IsReplica(ctx, w.client, conn)
+	if !replica {
 		return false, err
 	}
-	w.found.Store(true)
+	w.foundReplica.Store(true)
 	// A Conn cannot be discarded once it is open, but the pool drops one on which a command has failed.
+	// The first QUIT makes the second fail.
 	_ = conn.Process(ctx, redis.NewCmd(ctx, "quit"))
-	_ = conn.Process(ctx, redis.NewCmd(ctx, "hello"))
+	_ = conn.Process(ctx, redis.NewCmd(ctx, "quit"))
 	return true, nil
 }
 

@@ -45,6 +45,7 @@ func newOneAddress(t *testing.T, s *redistest.Server) *oneAddress {
 			a.questions++
 		}
 		a.mu.Unlock()
+		assert.False(t, command == "HELLO" && len(args) == 0, "a bare HELLO switches Dragonfly to RESP2")
 		switch {
 		case isQuestion:
 			peer.WriteStrings([]string{"role", role})
@@ -79,7 +80,7 @@ func watched(t *testing.T, s *redistest.Server, latency time.Duration, set ...fu
 	rdb := network.Client(t, append(set, func(o *redis.Options) {
 		o.ContextTimeoutEnabled, o.PipelinePoolSize, o.ConnMaxIdleTime = true, -1, 30*time.Second
 	})...)
-	connect.LeaveDemoted(rdb, connect.RoleRound)
+	connect.LeaveDemoted(rdb, connect.RoleRound, 4*latency) // as long as a handshake takes
 	return rdb
 }
 
@@ -108,6 +109,8 @@ func TestReaderLeavesADemotedPrimaryWithinAMinute(t *testing.T) {
 		"old and new connections": {before: 2, after: 6},
 		"old and new, in bursts":  {before: 2, after: 6, pause: 3 * time.Second},
 		"a rotating pool":         {before: 12, after: 1, fifo: true},
+		"a busy rotating pool":    {before: 12, after: 6, fifo: true},
+		"a growing rotating pool": {before: 2, after: 6, fifo: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
@@ -169,6 +172,64 @@ func TestCallerWithoutTimeToSpareIsNotDelayed(t *testing.T) {
 		_, questions := address.count()
 		require.Zero(t, questions)
 	})
+}
+
+func TestRoundChecksEachConnectionOfARotatingPoolOnce(t *testing.T) {
+	t.Parallel()
+	const size = 40
+	for _, callers := range []int{1, 20} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			address, ctx := newOneAddress(t, s), t.Context()
+			rdb := watched(t, s, 10*time.Millisecond, func(o *redis.Options) { o.PoolFIFO, o.PoolSize = true, size })
+			redistest.FillPool(t, rdb, size)
+			round := func() (questions int) {
+				time.Sleep(connect.RoleRound)
+				_, before := address.count()
+				for range 4 {
+					together(callers, func() { assert.NoError(t, rdb.Ping(ctx).Err()) })
+				}
+				redistest.Sleep(time.Second)
+				_, after := address.count()
+				return after - before
+			}
+			require.InDelta(t, size, round(), 1)
+			address.failOver()
+			require.LessOrEqual(t, round(), 5*size, "one for each closed connection, and four for each that is open")
+			together(size, func() { assert.Equal(t, "master", rdb.Echo(ctx, "").Val()) })
+			redistest.Sleep(time.Second)
+		})
+	}
+}
+
+// Redis answers a call after a pause, and pauses again before the check.
+func TestFinishedCallIsNotHeldBackByAPause(t *testing.T) {
+	t.Parallel()
+	const latency, pause = time.Millisecond, 4 * time.Second
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		rdb, ctx := watched(t, s, latency), t.Context()
+		require.NoError(t, rdb.Ping(ctx).Err())
+		rdb.AddHook(slowReplies{delay: pause})
+		for _, limit := range []time.Duration{8*latency + connect.RoleSlack, 16*latency + 3*connect.RoleSlack} {
+			time.Sleep(connect.RoleRound)
+			began := time.Now()
+			require.NoError(t, rdb.Ping(ctx).Err())
+			require.Equal(t, limit, time.Since(began)-pause-latency)
+		}
+		redistest.Sleep(connect.RoleRound)
+	})
+}
+
+// slowReplies is a hook that delays the reply to every command, including HELLO.
+type slowReplies struct {
+	redistest.AroundCommand
+	delay time.Duration
+}
+
+func (s slowReplies) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		defer time.Sleep(s.delay)
+		return next(ctx, cmd)
+	}
 }
 
 // As with Batch, there are more calls than connections.
@@ -312,7 +373,7 @@ func TestReaderLeavesARealDemotedPrimary(t *testing.T) {
 				PoolSize: 4, PoolTimeout: redistest.Patience, ReadTimeout: redistest.Patience,
 			})
 			defer rdb.Close()
-			connect.LeaveDemoted(rdb, 20*time.Millisecond)
+			connect.LeaveDemoted(rdb, 20*time.Millisecond, time.Second)
 			f.run(t, rdb, 12)
 		})
 	}
