@@ -51,9 +51,10 @@ func (in *inspection) checkScripts(ctx context.Context, server topology.Identity
 		keys, _ = in.declareKey(ctx, "lock:")
 	}
 	if refusal := run("eval", "return redis.call('PUBLISH', 'lock:~wakeups:check', '')"); refusal != nil {
+		// The parentheses make the rules a selector. Without them, Redis rejects the channel for a user with &*.
 		in.report(fmt.Sprintf("scripts may not PUBLISH to lock:~wakeups:*, so lock waiters must poll (%v)", refusal),
-			"if this user takes locks with the default Prefix, add +publish +subscribe +ping to the ACL, "+
-				"and &lock:~wakeups:* unless it has all channels")
+			"if this user takes locks with the default Prefix, add this rule to the ACL, with its parentheses: "+
+				"(+publish +subscribe +ping &lock:~wakeups:*)")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 )
 
@@ -33,6 +35,44 @@ func TestCheckUnderACLs(t *testing.T) {
 		require.NoError(t, s.Client(t).ACLSetUser(t.Context(), user, rules...).Err())
 		requireFindings(t, mustConnect(t, user+":x@"+p.Addr), tt.want...)
 	}
+}
+
+var aclRule = regexp.MustCompile(`\(\+[^)]*\)|\+[a-z|]+|~lock:\*`)
+
+func TestRedisAcceptsTheAdviceOnACLs(t *testing.T) {
+	t.Parallel()
+	s, p := redistest.Own(t, wellConfigured...)
+	ctx, admin := t.Context(), s.Client(t)
+	for _, rules := range []string{"~* +@all -@pubsub", "~* &* +@all -@pubsub", "~* +@all", "~* &news +@all", "~* &*", "%R~*"} {
+		user := redistest.ID()
+		require.NoError(t, admin.ACLSetUser(ctx, user, strings.Fields("on >x "+rules)...).Err())
+		rdb := mustConnect(t, user+":x@"+p.Addr)
+		for range 2 { // Check sees what scripts may do only once it may run them.
+			for _, finding := range redistest.Must[[]redispatterns.Finding](t)(redispatterns.Check(ctx, rdb)) {
+				advice := aclRule.FindAllString(finding.Fix, -1)
+				require.NotEmpty(t, advice, finding.Fix)
+				require.NoError(t, admin.ACLSetUser(ctx, user, advice...).Err(), "%s: %s", rules, finding.Fix)
+			}
+		}
+		requireFindings(t, rdb)
+
+		waiter := rdb.Subscribe(ctx, "lock:~wakeups:"+user)
+		require.NoError(t, waiter.Ping(ctx))
+		for range 2 { // the replies to SUBSCRIBE and PING
+			_, err := waiter.ReceiveTimeout(ctx, redistest.Patience)
+			require.NoError(t, err, rules)
+		}
+		require.NoError(t, waiter.Close())
+	}
+}
+
+func TestCheckWithAClientSideCache(t *testing.T) {
+	t.Parallel()
+	s, _ := redistest.Own(t, wellConfigured...)
+	requireFindings(t, s.Client(t, func(o *redis.Options) {
+		o.ContextTimeoutEnabled, o.DialerRetries, o.PipelinePoolSize, o.ConnMaxIdleTime = true, 1, -1, time.Minute
+		o.ClientSideCache = redis.NewLocalCache(redis.CacheConfig{MaxEntries: 100})
+	}))
 }
 
 // reply is an error reply of a service.

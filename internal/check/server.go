@@ -120,7 +120,7 @@ func (in *inspection) checkConfig(ctx context.Context, info map[string]string) {
 		case setting.want:
 		case "":
 			in.reportUnknown(setting.name+" is unknown: the server does not reveal it",
-				fmt.Sprintf("confirm in the server's settings that %s is %s, or allow CONFIG GET%s", setting.name, setting.want, setting.caution))
+				fmt.Sprintf("confirm in the server's settings that %s is %s, or allow CONFIG GET with +config|get in the ACL%s", setting.name, setting.want, setting.caution))
 		default:
 			in.report(fmt.Sprintf("%s is %s: %s", setting.name, value, setting.risk), setting.fix)
 		}
