@@ -129,7 +129,7 @@ func (l *link) dial(context.Context, string, string) (net.Conn, error) {
 	if l.closed {
 		return nil, redis.ErrClosed
 	}
-	return memconn.Dial(l.server.commands, &l.gate), nil
+	return memconn.DialOrdered(l.server.commands, &l.gate), nil
 }
 
 func (l *link) close() {

@@ -13,7 +13,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"sync"
 	"time"
 
@@ -38,7 +37,9 @@ func Start(m *miniredis.Miniredis) *server.Server {
 
 // Dial returns a new connection to a server. While the gate is shut, the connection breaks as soon as
 // its client waits for a reply. The gate may be nil.
-func Dial(to *server.Server, gate *Gate) net.Conn {
+func Dial(to *server.Server, gate *Gate) net.Conn { return dial(to, gate) }
+
+func dial(to *server.Server, gate *Gate) *conn {
 	commands, replies := newStream(), newStream()
 	to.ServeConn(&conn{in: commands, out: replies})
 	return &conn{in: replies, out: commands, gate: gate}
@@ -47,9 +48,9 @@ func Dial(to *server.Server, gate *Gate) net.Conn {
 // A stream is one direction of a connection.
 type stream struct {
 	mu            sync.Mutex
-	changed       sync.Cond // wakes the reader
+	changed       sync.Cond // signal for the reader
+	drained       sync.Cond // signal for awaitDrained
 	unread        bytes.Buffer
-	writes        int
 	closed        bool
 	waiting       bool // the reader is blocked
 	readDeadline  time.Time
@@ -58,16 +59,17 @@ type stream struct {
 
 func newStream() *stream {
 	s := new(stream)
-	s.changed.L = &s.mu
+	s.changed.L, s.drained.L = &s.mu, &s.mu
 	return s
 }
 
-// update runs change under the lock, and wakes the reader.
+// update runs change under the lock, and wakes whoever waits for the stream.
 func (s *stream) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
 	s.changed.Broadcast()
+	s.drained.Broadcast()
 }
 
 func (s *stream) wake() { s.update(func() {}) }
@@ -78,8 +80,18 @@ func (s *stream) wait() {
 		defer time.AfterFunc(time.Until(s.readDeadline), s.wake).Stop()
 	}
 	s.waiting = true
+	s.drained.Broadcast()
 	s.changed.Wait()
 	s.waiting = false
+}
+
+// awaitDrained blocks until the reader has taken all data and waits for more, or the stream is closed.
+func (s *stream) awaitDrained() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for !s.closed && (!s.waiting || s.unread.Len() > 0) {
+		s.drained.Wait()
+	}
 }
 
 // A conn is one end of a connection.
@@ -116,32 +128,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
-// subscription matches the commands for whose reply go-redis does not wait.
-var subscription = regexp.MustCompile(`^\*\d+\r\n\$\d+\r\np?(un)?subscribe\r\n`)
-
-// wholeCommand is the size below which a write cannot be the first part of a longer command.
-const wholeCommand = 4 << 10
-
-// Write returns only when a subscription is in effect. Redis runs commands in the order of their arrival,
-// but the goroutines of miniredis would let a later PUBLISH overtake it.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.gate == nil || len(p) >= wholeCommand || !subscription.Match(p) {
-		return c.write(p)
-	}
-	s := c.in
-	s.mu.Lock()
-	before := s.writes
-	s.mu.Unlock()
-	n, err := c.write(p)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for err == nil && s.writes == before && !s.closed {
-		s.changed.Wait()
-	}
-	return n, err
-}
-
-func (c *conn) write(p []byte) (int, error) {
 	s := c.out
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +138,6 @@ func (c *conn) write(p []byte) (int, error) {
 	case passed(s.writeDeadline):
 		return 0, timeout("write")
 	}
-	s.writes++
 	s.changed.Broadcast()
 	return s.unread.Write(p)
 }
