@@ -24,13 +24,34 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 )
 
-var testNames = regexp.MustCompile("`((?:Test|Fuzz)[A-Z]\\w*)`")
+// securityClaims maps phrases of docs/security.md to the tests that support them.
+var securityClaims = map[string][]string{
+	"only hashes of the secrets":     {"TestSecretInDumpsAndLogs"},
+	"contain no secrets":             {"TestSecretInErrors", "TestTokenIsNotPrinted", "TestLockTokenIsNotPrinted"},
+	"a forged cookie":                {"FuzzToken", "TestTokenWithAWrongSecret", "FuzzCookie"},
+	"many addresses":                 {"TestBytesPerID", "TestDenyCacheIsBounded"},
+	"a lock's token":                 {"TestAdopt"},
+	"strict attributes":              {"TestCookie"},
+	"random, meaningless":            {"TestTokenIsRandom"},
+	"untrusted input":                {"FuzzToken", "FuzzCookie"},
+	"that the server issued":         {"TestStartAfterAnotherSession"},
+	"only from the cookie":           {"TestTokenOutsideTheCookie"},
+	"replaces the token":             {"TestStartAfterAnotherSession", "TestRotate"},
+	"Concurrent requests survive":    {"TestGrace"},
+	"ends idle and old sessions":     {"TestIdleTimeoutAndLifetime"},
+	"A logout ends the session":      {"TestLogout", "TestCookie"},
+	"Caches store no tokens":         {"TestCacheHeaders"},
+	"a session without its token":    {"TestSecretInDumpsAndLogs", "TestSecretInErrors"},
+	"list and end their other login": {"TestDevices"},
+	"whose number is limited":        {"TestMaxPerUser"},
+}
 
-// TestThreatsPage checks that the tests in docs/security.md exist.
+// TestThreatsPage checks that docs/security.md makes each claim, and that its tests exist.
 func TestThreatsPage(t *testing.T) {
 	t.Parallel()
 	var tests strings.Builder
@@ -42,10 +63,43 @@ func TestThreatsPage(t *testing.T) {
 		}
 		return err
 	}))
-	names := testNames.FindAllStringSubmatch(readPage(t, "security.md"), -1)
-	require.NotEmpty(t, names)
-	for _, name := range names {
-		require.True(t, strings.Contains(tests.String(), "\nfunc "+name[1]+"("), "docs/security.md names %s, which does not exist", name[1])
+	page := readPage(t, "security.md")
+	for claim, names := range securityClaims {
+		require.True(t, strings.Contains(page, claim), "docs/security.md does not say %q", claim)
+		for _, name := range names {
+			require.True(t, strings.Contains(tests.String(), "\nfunc "+name+"("), "%q relies on %s, which does not exist", claim, name)
+		}
+	}
+}
+
+// TestPermissionsOnASentinel checks that the Sentinel rules in docs/security.md are enough, and that none
+// can be removed. It is slow because go-redis sends its first PING after some seconds.
+func TestPermissionsOnASentinel(t *testing.T) {
+	t.Parallel()
+	redistest.Slow(t)
+	_, primary := redistest.Own(t)
+	sentinel, rules := redistest.OneSentinel(t, primary), granted(t)["discovery"]
+	require.NotEmpty(t, rules)
+	admin := redis.NewClient(&redis.Options{Addr: sentinel.Addr})
+	defer admin.Close()
+	url := func(as login) string {
+		return "redis://" + as.name + ":" + as.name + "@" + sentinel.Addr + "?master_name=mymaster&dial_timeout=10s"
+	}
+
+	u := newUser(t, admin, rules)
+	require.NoError(t, connectTo(t, url(u)).Set(ctx, "k", "v", 0).Err())
+	reduced := map[string]login{}
+	for _, rule := range rules {
+		reduced[rule] = newUser(t, admin, without(rules, rule))
+		if rdb, err := redispatterns.Connect(ctx, url(reduced[rule])); err == nil {
+			defer rdb.Close()
+		}
+	}
+	pinged := regexp.MustCompile(` sub=2 .* cmd=ping user=` + u.name)
+	redistest.Eventually(t, func() bool { return pinged.MatchString(admin.ClientList(ctx).Val()) }, "the client listens for failovers")
+	require.Empty(t, u.refused())
+	for rule, as := range reduced {
+		redistest.Eventually(t, func() bool { return len(as.refused()) > 0 }, "nothing is refused without %s", rule)
 	}
 }
 
