@@ -6,7 +6,7 @@ import (
 )
 
 // deadlines is a priority queue of keys, ordered by the time at which they expire. It has one entry
-// for a key, however often that is renewed. The zero value is empty.
+// per key, however often the key is renewed. The zero value is empty.
 type deadlines struct {
 	byKey  map[string]*deadline
 	byTime deadlineHeap
@@ -15,7 +15,7 @@ type deadlines struct {
 type deadline struct {
 	key   string
 	at    time.Time
-	index int // in byTime
+	index int // position in byTime
 }
 
 func (d *deadlines) set(key string, at time.Time) {

@@ -9,16 +9,16 @@ import (
 // An expiry makes the keys of a miniredis expire exactly, at a cost that does not grow with their
 // number. It is not safe for concurrent use.
 //
-// miniredis stores a TTL as a duration that does not run down. It can only subtract time from all keys
+// miniredis stores a TTL as a duration that does not count down. It can only subtract time from all keys
 // at once, and sorts them to do so. Here every stored TTL counts from one epoch instead: a key that
 // gets 10 s of life 60 s after the epoch is stored with 70 s. A command that uses a TTL runs between
 // open, which makes that TTL count from now, and settle, which converts it back.
 type expiry struct {
 	mini      *miniredis.Miniredis
-	epoch     time.Time
-	now       time.Time           // stands still during a command, and never goes back
+	epoch     time.Time           // time from which stored TTLs count
+	now       time.Time           // current time; constant during a command, and never decreasing
 	opened    map[string]struct{} // keys whose TTLs count from now
-	deadlines deadlines           // may list keys that have since been deleted or made persistent
+	deadlines deadlines           // expiry times, possibly of keys that have since been deleted or made persistent
 }
 
 func newExpiry(mini *miniredis.Miniredis) expiry {
@@ -87,7 +87,8 @@ func (e *expiry) settle() {
 	}
 }
 
-// ageAll subtracts the lag from every TTL, and so moves the epoch to now. It sorts all keys.
+// ageAll subtracts the lag from every TTL, and so moves the epoch to now. It is slow, because miniredis
+// sorts all keys.
 func (e *expiry) ageAll() {
 	if e.lag() != 0 {
 		e.mini.FastForward(e.lag())

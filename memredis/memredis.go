@@ -4,19 +4,22 @@
 //	rdb := memredis.New() // in production: redispatterns.Connect
 //	defer rdb.Close()
 //
-// Keys expire on time and never early, and their values are freed even if nobody reads them again.
-// In a [testing/synctest] bubble the server shares the bubble's clock, so time.Sleep advances every
-// TTL and window exactly, and takes no real time.
+// Keys expire on time, and their values are freed even if nobody reads them again. In a
+// [testing/synctest] bubble the server uses the bubble's clock, so time.Sleep advances every TTL and
+// window exactly, and takes no real time.
+//
+// As with Redis, a message that is published after Subscribe has returned reaches that subscription.
+// Sharded Pub/Sub (SSUBSCRIBE) is not supported.
 //
 // # Not for production
 //
-// The data ends with the process, and no other process can see it. miniredis remembers the name of
-// every key that it ever had, so memory grows without bound.
+// The data is lost when the process ends, and no other process can see it. miniredis remembers the name
+// of every key that it has ever stored, so memory grows without bound.
 //
-// It is slow, too. Each script starts a Lua interpreter, so a rate-limit decision takes about three
-// times as long as with a Redis on the same machine. The number of keys adds nothing to that, with
-// these exceptions: every command visits all keys while a client uses WATCH or waits in a blocking
-// command, and for good once a client has used another database or the TTL of a hash field.
+// The server is also slower than Redis, because each script starts a Lua interpreter. The cost of a
+// command normally does not depend on the number of keys. However, every command visits all keys while
+// a client uses WATCH or waits in a blocking command. The same applies permanently once a client has
+// used a database other than 0 or the TTL of a hash field.
 //
 // [miniredis]: https://pkg.go.dev/github.com/alicebob/miniredis/v2
 package memredis
@@ -34,15 +37,16 @@ import (
 	"github.com/redispatterns/redispatterns/internal/memconn"
 )
 
-// A Client is a go-redis client with a server of its own. Every package of this module accepts it,
-// and other libraries take its field Client. It is safe for concurrent use.
+// A Client is a go-redis client with its own in-memory server. Every package of this module accepts it.
+// Pass the embedded Client to libraries that need a *redis.Client, such as redisotel. A Client is safe
+// for concurrent use.
 type Client struct {
 	*redis.Client
 	link *link
 }
 
 // poolSize is so large that no call waits for a connection. go-redis shares the timers of such waits
-// between all clients, and a timer that crosses the border of a synctest bubble ends the program.
+// between all clients, and a timer that is used both inside and outside a synctest bubble crashes the program.
 const poolSize = 10_000
 
 // New starts an empty server and returns its client. The caller must call [Client.Close].
@@ -73,21 +77,21 @@ func New() *Client {
 
 // SetDown begins or ends a simulated outage. While the server is down, commands fail at once with
 // "connection refused" and are not executed. Subscriptions and blocking commands lose their
-// connections, and a call that is under way may lose its reply.
+// connections, and a call in flight may lose its reply.
 //
 // The server keeps its data, and TTLs keep running. After SetDown(false) the first call succeeds,
 // however many have failed.
 func (c *Client) SetDown(down bool) { c.link.gate.SetShut(down) }
 
 // Close closes the client and stops the server, whose data is lost. It waits for the server's
-// goroutines to end. Close whatever uses the client first, such as a lock.Locker.
+// goroutines to end. Users of the client, such as a lock.Locker, should be closed first.
 func (c *Client) Close() error {
 	err := c.Client.Close()
 	c.link.close()
 	return err
 }
 
-// A link is the way from the client to the server.
+// A link connects the client to the server.
 //
 // It simulates an outage as a [redis.Limiter], which refuses a command before the pool sees it. If
 // dials failed instead, the pool would go on refusing calls for up to a second after the outage.
@@ -95,7 +99,7 @@ type link struct {
 	server *server
 	gate   memconn.Gate
 
-	mu     sync.Mutex // keeps a new connection from slipping past close
+	mu     sync.Mutex // guards closed, so that no connection is opened after close
 	closed bool
 }
 
@@ -117,7 +121,7 @@ func (outageError) Unwrap() error { return syscall.ECONNREFUSED }
 // Simulated tells internal/rediscall not to retry.
 func (outageError) Simulated() {}
 
-// ReportResult completes [redis.Limiter].
+// ReportResult implements [redis.Limiter].
 func (l *link) ReportResult(error) {}
 
 func (l *link) dial(context.Context, string, string) (net.Conn, error) {

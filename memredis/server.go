@@ -17,30 +17,30 @@ import (
 type server struct {
 	mini     *miniredis.Miniredis
 	commands *resp.Server
-	clients  sync.Map // from *resp.Peer to *clientState
+	clients  sync.Map // map from *resp.Peer to *clientState
 
 	mu     sync.Mutex // held while a command runs, except a blocking one; taken before the lock of mini
 	expiry expiry
 	closed bool
 
-	// A client that watches keys or is blocked would notice that expiry converts a TTL: its transaction
-	// would abort, or it would wake in the middle of a script. While there is one, every command ages
-	// all keys instead, which is slow but leaves nothing to convert.
+	// observers is the number of clients that watch keys or are blocked. Such a client would notice that
+	// expiry converts a TTL: its transaction would abort, or it would wake in the middle of a script. While
+	// there is one, every command ages all keys instead, which is slow but leaves nothing to convert.
 	observers int
 
-	// expiry tracks only whole keys of database 0. Once a client has used another database or the TTL of
-	// a hash field, every command ages all keys.
+	// untracked is true once a client has used another database or the TTL of a hash field. expiry tracks
+	// only whole keys of database 0, so from then on every command ages all keys.
 	untracked bool
 
-	sweeper *time.Timer // frees expired keys while no command arrives
-	sweepAt time.Time   // zero if sweeper is not running
+	sweeper *time.Timer // timer that frees expired keys while no command arrives
+	sweepAt time.Time   // when sweeper fires; zero if it is not running
 }
 
 // A clientState belongs to one connection, and is used only by the goroutine that serves it.
 type clientState struct {
-	dispatching bool     // intercept has passed a command on, and is about to see it again
-	watching    bool     // counted in server.observers
-	inMulti     bool     // commands are queued until EXEC
+	dispatching bool     // whether intercept has passed a command on, and is about to see it again
+	watching    bool     // whether the client is counted in server.observers
+	inMulti     bool     // whether commands are queued until EXEC
 	keys        []string // keys whose TTLs the current command or transaction uses
 }
 
@@ -80,7 +80,7 @@ func (s *server) intercept(peer *resp.Peer, name string, args ...string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expiry.advance()
-	s.follow(client, name)
+	s.trackTransaction(client, name)
 	s.untracked = s.untracked || isUntracked(name, args)
 	blocks := mayBlock(name, args) && !client.inMulti
 	if s.untracked || s.observers > 0 || blocks {
@@ -102,17 +102,17 @@ func (s *server) intercept(peer *resp.Peer, name string, args ...string) bool {
 	dispatch()
 	s.expiry.settle()
 	if !client.inMulti && (name == "EXEC" || name == "DISCARD" || name == "UNWATCH") {
-		s.setWatching(client, false)
+		s.stopWatching(client)
 	}
 	s.scheduleSweep()
 	return true
 }
 
-// follow notes that a client begins or ends a transaction.
-func (s *server) follow(client *clientState, name string) {
+// trackTransaction notes that a client begins or ends a transaction.
+func (s *server) trackTransaction(client *clientState, name string) {
 	switch name {
 	case "WATCH":
-		s.setWatching(client, true)
+		s.startWatching(client)
 	case "MULTI":
 		client.inMulti = true
 	case "EXEC", "DISCARD":
@@ -120,14 +120,18 @@ func (s *server) follow(client *clientState, name string) {
 	}
 }
 
-func (s *server) setWatching(client *clientState, watching bool) {
-	switch {
-	case watching && !client.watching:
+func (s *server) startWatching(client *clientState) {
+	if !client.watching {
+		client.watching = true
 		s.observers++
-	case !watching && client.watching:
+	}
+}
+
+func (s *server) stopWatching(client *clientState) {
+	if client.watching {
+		client.watching = false
 		s.observers--
 	}
-	client.watching = watching
 }
 
 // clientOf returns the state of a connection, or nil if peer stands for a script. miniredis makes a
@@ -145,7 +149,7 @@ func (s *server) clientOf(peer *resp.Peer) *clientState {
 		s.clients.Delete(peer)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.setWatching(client, false)
+		s.stopWatching(client)
 	})
 	return client
 }
@@ -196,7 +200,7 @@ func (s *server) sweep() {
 	s.scheduleSweep()
 }
 
-// ttlKeys returns the keys whose TTLs a command reads, sets or hands on.
+// ttlKeys returns the keys whose TTLs a command reads, sets or transfers.
 func ttlKeys(name string, args []string) []string {
 	switch name {
 	case "SET", "SETEX", "PSETEX", "GETEX", "RESTORE", "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT",

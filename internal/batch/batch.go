@@ -17,17 +17,25 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// enabled has the clients that batch already.
+// enabled is the set of clients that already batch.
 var enabled topology.HookableSet
 
+// A mode says when calls are batched.
+type mode int
+
+const (
+	whenBusy mode = iota // only if more than fewCalls are in flight
+	always               // even a lone call
+)
+
 // Enable makes c batch the commands that package rediscall sends.
-func Enable(c topology.Client) error { return enable(c, false) }
+func Enable(c topology.Client) error { return enable(c, whenBusy) }
 
 // Force is like Enable, but sends even a lone call as a batch. With it, fault tests reach the code
 // that otherwise runs only under load.
-func Force(c topology.Client) error { return enable(c, true) }
+func Force(c topology.Client) error { return enable(c, always) }
 
-func enable(c topology.Client, forced bool) error {
+func enable(c topology.Client, mode mode) error {
 	if v := reflect.ValueOf(c); !v.IsValid() || (v.Kind() == reflect.Pointer && v.IsNil()) {
 		return errors.New("the client is nil")
 	}
@@ -35,23 +43,25 @@ func enable(c topology.Client, forced bool) error {
 	if !ok {
 		return fmt.Errorf("the client is a %T; pass the *redis.Client, *redis.ClusterClient or *redis.Ring behind it", c)
 	}
-	switch {
-	case !enabled.Add(client):
-	case topology.IsSingle(client):
-		install(client, newServer(client, forced))
-	default:
-		install(client, newRouter(client, forced))
+	isNew := enabled.Add(client)
+	if !isNew {
+		return nil
+	}
+	if topology.IsSingle(client) {
+		install(client, newServer(client, mode))
+	} else {
+		install(client, newRouter(client, mode))
 	}
 	return nil
 }
 
-// A server batches the commands for one Redis server. Reads and writes travel apart, so that reads
-// go on while Redis pauses writes for a failover.
+// A server batches the commands for one Redis server. Reads and writes are batched separately, so that reads
+// continue while Redis pauses writes for a failover.
 type server struct{ reads, writes lane }
 
-func newServer(c topology.Client, forced bool) *server {
+func newServer(c topology.Client, mode mode) *server {
 	obeys := topology.ObeysDeadlines(c)
-	return &server{reads: lane{obeysDeadlines: obeys, forced: forced}, writes: lane{obeysDeadlines: obeys, forced: forced}}
+	return &server{reads: lane{obeysDeadlines: obeys, mode: mode}, writes: lane{obeysDeadlines: obeys, mode: mode}}
 }
 
 func (s *server) process(ctx context.Context, next *chain, cmd redis.Cmder) error {
@@ -68,7 +78,7 @@ func (s *server) process(ctx context.Context, next *chain, cmd redis.Cmder) erro
 func (s *server) pipeline(ctx context.Context, next *chain, cmds []redis.Cmder) error {
 	alone := func() error { return next.pipeline(ctx, cmds) }
 	if !isShortRead(cmds) {
-		return alone() // lease renewals, for example, keep a connection to themselves
+		return alone() // lease renewals, for example, get their own connection
 	}
 	return s.reads.do(ctx, next.pipeline, alone, cmds...)
 }

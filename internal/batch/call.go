@@ -10,11 +10,11 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// The states of a call. It leaves queued once, for one of the others.
+// The states of a call. A call moves from queued to one of the others, and stays there.
 const (
 	queued    int32 = iota // its batch has no connection yet
 	sent                   // go-redis has begun to write it
-	withdrawn              // its caller has left, and it will never be written
+	withdrawn              // its caller has given up, and it will never be written
 )
 
 // A call is one caller's share of a batch.
@@ -23,7 +23,7 @@ type call struct {
 	cmds  [maxCommands]clone
 }
 
-// A clone stands for a caller's command in a batch, because the caller may leave before go-redis
+// A clone is the copy of a caller's command in a batch. The caller may return before go-redis
 // reads the reply.
 type clone struct {
 	redis.Cmder
@@ -39,7 +39,7 @@ func newCall(cmds []redis.Cmder) *call {
 	return c
 }
 
-// NoRetry keeps go-redis from repeating the batch: only each caller knows whether that is safe.
+// NoRetry keeps go-redis from retrying the batch: only each caller knows whether that is safe.
 func (*clone) NoRetry() bool { return true }
 
 // Args marks the call as sent, because go-redis cannot write a command without its arguments.
@@ -48,22 +48,23 @@ func (*clone) NoRetry() bool { return true }
 // no-op whose reply nobody reads. HELLO will not do: with a client-side cache, go-redis refuses a whole
 // pipeline that contains one with arguments.
 func (c *clone) Args() []any {
-	if !c.call.state.CompareAndSwap(queued, sent) && c.call.state.Load() == withdrawn {
+	c.call.state.CompareAndSwap(queued, sent)
+	if c.call.state.Load() == withdrawn {
 		c.Cmder = redis.NewCmd(context.Background(), topology.NoOp()...)
 	}
 	return c.Cmder.Args()
 }
 
-// withdraw reports whether the call has not been sent. If so, it never will be.
+// withdraw prevents the call from being sent. It reports false if it is too late.
 func (c *call) withdraw() bool { return c.state.CompareAndSwap(queued, withdrawn) }
 
-// mustGoAlone reports whether Redis has not executed the call, and go-redis handles the cause better
+// mustResendAlone reports whether Redis has not executed the call, and go-redis handles the cause better
 // for a single command. The batch must have ended.
-func (c *call) mustGoAlone(b *batch) bool {
+func (c *call) mustResendAlone(b *batch) bool {
 	err := c.cmds[0].Err()
 	if c.state.Load() == queued {
-		// A full pool or a refused connection need no second wait. Any other error would pass for
-		// a lost reply.
+		// After a full pool or a refused connection, a second try would only wait again. Any other error
+		// would be mistaken for a lost reply.
 		return !rediscall.IsUnsent(err)
 	}
 	// go-redis drops its connection to a former primary only if the first command of a pipeline is refused.

@@ -91,8 +91,8 @@ func copyValue[C valued[V], V any](to, from redis.Cmder) { to.(C).SetVal(from.(C
 // framing is what RESP adds to a command or an argument that fits a batch: "$4096\r\n" and "\r\n".
 const framing = 9
 
-// weigh returns an upper bound of the bytes that are sent for cmds, and whether they can join a batch.
-func weigh(cmds []redis.Cmder) (bytes int, ok bool) {
+// encodedSize returns an upper bound of the bytes that are sent for cmds, and whether they can join a batch.
+func encodedSize(cmds []redis.Cmder) (bytes int, ok bool) {
 	for _, cmd := range cmds {
 		if cmd, _ = rediscall.Unwrap(cmd); copierOf(cmd) == nil {
 			return 0, false

@@ -11,7 +11,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// A chain has the functions by which a client sends commands, behind all its hooks.
+// A chain holds the functions by which a client sends commands, behind all its hooks.
 type chain struct {
 	process  redis.ProcessHook
 	pipeline redis.ProcessPipelineHook
@@ -31,17 +31,17 @@ type handler interface {
 // added a hook inside this one. Only in the last two cases do this module's commands keep arriving
 // there. The hook then retires and adds a successor, which is innermost again.
 type hook struct {
-	client  topology.Hookable
-	handler handler
-	moves   int // the number of predecessors
+	client     topology.Hookable
+	handler    handler
+	reinstalls int // number of earlier hooks with this handler
 
 	next                    chain
-	hasProcess, hasPipeline atomic.Bool
-	retired                 atomic.Bool
+	hasProcess, hasPipeline atomic.Bool // whether the first chain of that kind has been built
+	retired                 atomic.Bool // whether a successor has taken over
 }
 
-// maxMoves bounds the hooks of a client that is copied again and again: go-redis cannot remove one.
-const maxMoves = 64
+// maxReinstalls bounds the hooks of a client that is copied again and again: go-redis cannot remove one.
+const maxReinstalls = 64
 
 func install(client topology.Hookable, h handler) { client.AddHook(&hook{client: client, handler: h}) }
 
@@ -51,11 +51,12 @@ func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	if h.retired.Load() {
 		return next
 	}
-	if h.hasProcess.Swap(true) {
-		var used atomic.Bool
+	isLaterChain := h.hasProcess.Swap(true)
+	if isLaterChain {
+		var used atomic.Bool // A chain that serves only one call is no reason to reinstall.
 		return func(ctx context.Context, cmd redis.Cmder) error {
 			if isOurs(cmd) && used.Swap(true) {
-				h.moveInward(ctx)
+				h.reinstall(ctx)
 			}
 			return next(ctx, cmd)
 		}
@@ -73,11 +74,12 @@ func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Process
 	if h.retired.Load() {
 		return next
 	}
-	if h.hasPipeline.Swap(true) {
+	isLaterChain := h.hasPipeline.Swap(true)
+	if isLaterChain {
 		var used atomic.Bool
 		return func(ctx context.Context, cmds []redis.Cmder) error {
 			if len(cmds) > 0 && isOurs(cmds[0]) && used.Swap(true) {
-				h.moveInward(ctx)
+				h.reinstall(ctx)
 			}
 			return next(ctx, cmds)
 		}
@@ -91,16 +93,17 @@ func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Process
 	}
 }
 
-func (h *hook) moveInward(ctx context.Context) {
+// reinstall retires h, and adds a successor as the innermost hook.
+func (h *hook) reinstall(ctx context.Context) {
 	if h.retired.Swap(true) {
 		return
 	}
-	if h.moves == maxMoves {
+	if h.reinstalls == maxReinstalls {
 		slog.WarnContext(ctx, "redispatterns: Batch: the client keeps getting new hooks or copies; "+
 			"calls through those are no longer batched")
 		return
 	}
-	h.client.AddHook(&hook{client: h.client, handler: h.handler, moves: h.moves + 1})
+	h.client.AddHook(&hook{client: h.client, handler: h.handler, reinstalls: h.reinstalls + 1})
 }
 
 func isOurs(cmd redis.Cmder) bool {

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// fewCalls is how many calls may be under way before the next one looks for company.
+	// fewCalls is how many calls may be in flight before the next one joins a batch.
 	fewCalls = 2
 
 	// maxBytes limits how many calls depend on one connection. It is also what miniredis reads before
 	// it replies, so a longer pipeline would deadlock on its unbuffered in-memory connection.
 	maxBytes = 4096
 
-	// usualTime is how long callers wait for a batch before they also watch their contexts. Watching a
+	// fastBatchTime is how long callers wait for a batch before they also watch their contexts. Watching a
 	// context costs a timer and several allocations per call, and this costs one timer per batch.
-	usualTime = 5 * time.Millisecond
+	fastBatchTime = 5 * time.Millisecond
 )
 
 // A lane collects commands that may share a round trip.
 type lane struct {
-	obeysDeadlines bool         // the client has ContextTimeoutEnabled
-	forced         bool         // see Force
-	calls          atomic.Int32 // under way
+	obeysDeadlines bool // whether the client has ContextTimeoutEnabled
+	mode           mode
+	calls          atomic.Int32 // number of calls in flight
 
 	mu   sync.Mutex
 	open *batch // the batch that calls can join, if any
@@ -38,20 +38,21 @@ type lane struct {
 type batch struct {
 	cmds     []redis.Cmder
 	bytes    int
-	deadline time.Time     // the latest of its callers
-	earliest time.Time     // the earliest deadline of its callers
+	deadline time.Time     // latest deadline of its callers
+	earliest time.Time     // earliest deadline of its callers
 	done     chan struct{} // closed when each command has its reply or an error
-	due      chan struct{} // closed after done, after usualTime or at the earliest deadline
+	due      chan struct{} // closed after done, after fastBatchTime or at the earliest deadline
 }
 
 // do sends cmds together with those of concurrent calls. If there are none, it calls alone.
 func (l *lane) do(ctx context.Context, send redis.ProcessPipelineHook, alone func() error, cmds ...redis.Cmder) error {
+	calls := l.calls.Add(1)
 	defer l.calls.Add(-1)
-	if l.calls.Add(1) <= fewCalls && !l.forced {
+	if calls <= fewCalls && l.mode == whenBusy {
 		return alone()
 	}
 	deadline, limited := ctx.Deadline()
-	bytes, fits := weigh(cmds)
+	bytes, fits := encodedSize(cmds)
 	if !limited || !fits || ctx.Err() != nil {
 		return alone()
 	}
@@ -61,10 +62,10 @@ func (l *lane) do(ctx context.Context, send redis.ProcessPipelineHook, alone fun
 	if leads {
 		runtime.Gosched() // the goroutines that are ready to run can join
 		l.close(b)
-		if len(b.cmds) == len(cmds) && !l.forced {
+		if len(b.cmds) == len(cmds) && l.mode == whenBusy {
 			return alone()
 		}
-		// The batch outlives a leader that leaves. Dialers and credential providers get its values.
+		// The batch continues if its leader gives up. Dialers and credential providers get its values.
 		go b.run(context.WithoutCancel(ctx), send)
 	}
 	if err := l.wait(ctx, deadline, b, c); err != nil {
@@ -73,7 +74,7 @@ func (l *lane) do(ctx context.Context, send redis.ProcessPipelineHook, alone fun
 		}
 		return err
 	}
-	if c.mustGoAlone(b) {
+	if c.mustResendAlone(b) {
 		return alone()
 	}
 	return c.deliver(cmds)
@@ -83,7 +84,8 @@ func (l *lane) do(ctx context.Context, send redis.ProcessPipelineHook, alone fun
 func (l *lane) join(cmds []clone, bytes int, deadline time.Time) (b *batch, leads bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if leads = l.open == nil || l.open.bytes+bytes > maxBytes; leads {
+	leads = l.open == nil || l.open.bytes+bytes > maxBytes
+	if leads {
 		expected := min(int(l.calls.Load()), maxBytes/bytes) * len(cmds)
 		l.open = &batch{
 			cmds: make([]redis.Cmder, 0, expected), earliest: deadline,
@@ -104,7 +106,7 @@ func (l *lane) join(cmds []clone, bytes int, deadline time.Time) (b *batch, lead
 	return b, leads
 }
 
-// close lets no more calls join b.
+// close prevents further calls from joining b.
 func (l *lane) close(b *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,7 +116,7 @@ func (l *lane) close(b *batch) {
 }
 
 func (b *batch) run(ctx context.Context, send redis.ProcessPipelineHook) {
-	slow := time.AfterFunc(min(usualTime, time.Until(b.earliest)), func() { close(b.due) })
+	slow := time.AfterFunc(min(fastBatchTime, time.Until(b.earliest)), func() { close(b.due) })
 	defer func() {
 		close(b.done)
 		if slow.Stop() {
@@ -128,12 +130,12 @@ func (b *batch) run(ctx context.Context, send redis.ProcessPipelineHook) {
 
 // wait returns nil when b has ended. It gives up where go-redis would for a single command: with the
 // error of ctx while the call has not been sent, and afterwards only at the deadline. It notices a
-// cancellation up to usualTime late.
+// cancellation up to fastBatchTime late.
 func (l *lane) wait(ctx context.Context, deadline time.Time, b *batch, c *call) error {
 	<-b.due
 	select {
 	case <-b.done:
-		return nil // Unlike the next select, this one does not call ctx.Done.
+		return nil // This select avoids ctx.Done, which would allocate.
 	default:
 	}
 	select {

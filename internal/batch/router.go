@@ -17,27 +17,29 @@ import (
 type router struct {
 	serverOf      func(ctx context.Context, key string) (topology.Client, error)
 	readsReplicas bool
-	forced        bool         // see Force
-	calls         atomic.Int32 // under way
+	mode          mode
+	calls         atomic.Int32 // number of calls in flight
 }
 
-func newRouter(c topology.Client, forced bool) *router {
-	return &router{serverOf: topology.ServerOf(c), readsReplicas: topology.ReadsReplicas(c), forced: forced}
+func newRouter(c topology.Client, mode mode) *router {
+	return &router{serverOf: topology.ServerOf(c), readsReplicas: topology.ReadsReplicas(c), mode: mode}
 }
 
 func (r *router) process(ctx context.Context, next *chain, cmd redis.Cmder) error {
+	calls := r.calls.Add(1)
 	defer r.calls.Add(-1)
-	if r.calls.Add(1) > fewCalls || r.forced {
+	if calls > fewCalls || r.mode == always {
 		r.enableServer(ctx, cmd)
 	}
 	return next.process(ctx, cmd)
 }
 
-// pipeline hands the reads of one key, such as a session's, to the client of its server. A cluster
-// client would write them to a connection itself.
+// pipeline passes the reads of one key, such as a session's, to the client of its server. A cluster
+// client would write them to a connection itself, bypassing that server's hooks.
 func (r *router) pipeline(ctx context.Context, next *chain, cmds []redis.Cmder) error {
+	calls := r.calls.Add(1)
 	defer r.calls.Add(-1)
-	if (r.calls.Add(1) <= fewCalls && !r.forced) || r.readsReplicas || !isShortRead(cmds) {
+	if (calls <= fewCalls && r.mode == whenBusy) || r.readsReplicas || !isShortRead(cmds) {
 		return next.pipeline(ctx, cmds)
 	}
 	server, ok := r.enableServer(ctx, cmds...)
@@ -74,7 +76,7 @@ func (r *router) enableServer(ctx context.Context, cmds ...redis.Cmder) (topolog
 		}
 		server = owner
 	}
-	return server, enable(server, r.forced) == nil
+	return server, enable(server, r.mode) == nil
 }
 
 func isRefused(cmd redis.Cmder) bool {

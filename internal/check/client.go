@@ -6,7 +6,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// checkClient reports where the options of client differ from those of Connect, and its kind if that is unsafe.
+// checkClient reports an unsafe kind of client, and options that differ from those of Connect.
 func checkClient(client topology.Client) (findings []Finding) {
 	report := func(problem, fix string) { findings = append(findings, Finding{Problem: problem, Fix: fix}) }
 	settings, ok := topology.SettingsOf(client)

@@ -11,11 +11,11 @@ import (
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
-// checkScripts runs scripts that do what those of the packages do, but change nothing.
+// checkScripts checks that the server allows what the packages' scripts do. Its own scripts change nothing.
 func (in *inspection) checkScripts(ctx context.Context, server topology.Identity) {
 	keys := []any{0}
 	run := func(command, script string) error {
-		_, refusal := in.ask(ctx, append([]any{command, script}, keys...)...)
+		_, refusal := in.query(ctx, append([]any{command, script}, keys...)...)
 		return refusal
 	}
 	refusal := run("eval", "return 1")
@@ -29,11 +29,9 @@ func (in *inspection) checkScripts(ctx context.Context, server topology.Identity
 		}
 	}
 	if refusal == nil {
-		if refusal = run("evalsha", strings.Repeat("0", 40)); redis.HasErrorPrefix(refusal, "NOSCRIPT") {
-			refusal = nil
-		}
+		refusal = run("evalsha", strings.Repeat("0", 40)) // No script has this hash, so NOSCRIPT means success.
 	}
-	if refusal != nil {
+	if refusal != nil && !redis.HasErrorPrefix(refusal, "NOSCRIPT") {
 		in.report(fmt.Sprintf("the server refuses Lua scripts, which every package needs (%v)", refusal),
 			"allow EVAL and EVALSHA: +eval +evalsha in the ACL")
 		return
@@ -63,7 +61,8 @@ func (in *inspection) checkScripts(ctx context.Context, server topology.Identity
 func (in *inspection) declareKey(ctx context.Context, prefixes ...string) (keys []any, refusal error) {
 	for _, prefix := range prefixes {
 		key := in.keyOfServer(ctx, prefix)
-		if _, refusal = in.ask(ctx, "eval", "return 1", 1, key); refusal == nil {
+		_, refusal = in.query(ctx, "eval", "return 1", 1, key)
+		if refusal == nil {
 			return []any{1, key}, nil
 		}
 	}
@@ -73,7 +72,7 @@ func (in *inspection) declareKey(ctx context.Context, prefixes ...string) (keys 
 // keyOfServer returns a key with the prefix that the client routes to the inspected server, if it
 // finds one. The search sends nothing, because the client knows the slot map by now.
 func (in *inspection) keyOfServer(ctx context.Context, prefix string) string {
-	const tries = 10_000 // enough for a Cluster of a thousand masters
+	const tries = 10_000 // enough for a Cluster of a thousand primaries
 	serverOf := topology.ServerOf(in.client)
 	for i := 0; i < tries && serverOf != nil && !topology.IsSingle(in.client); i++ {
 		key := prefix + "~check" + strconv.Itoa(i)

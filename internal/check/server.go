@@ -15,11 +15,11 @@ import (
 
 // An inspection collects the findings about one server.
 type inspection struct {
-	client   topology.Client // as passed to Run
-	server   topology.Client
-	calls    *rediscall.Client // of server
+	client   topology.Client   // client that was passed to Run
+	server   topology.Client   // client of the inspected server
+	calls    *rediscall.Client // server, with timeouts and retries
 	findings []Finding
-	err      error // the first failure that says nothing about the configuration
+	err      error // first failure that says nothing about the configuration
 }
 
 func (in *inspection) run(ctx context.Context) ([]Finding, error) {
@@ -34,7 +34,7 @@ func (in *inspection) run(ctx context.Context) ([]Finding, error) {
 		return in.findings, nil
 	}
 	in.checkIdentity(identity)
-	info, _ := in.ask(ctx, "info") // hosted services often allow INFO, but not CONFIG
+	info, _ := in.query(ctx, "info") // hosted services often allow INFO, but not CONFIG
 	in.checkConfig(ctx, info)
 	in.checkMemory(info)
 	in.checkIdleTimeout(ctx)
@@ -51,15 +51,15 @@ func (in *inspection) reportUnknown(problem, fix string) {
 	in.findings = append(in.findings, Finding{Problem: problem, Fix: fix, Unknown: true})
 }
 
-// ask runs a command, and returns the fields of its reply or the server's refusal. Any other failure
+// query runs a command, and returns the fields of its reply or the server's error reply. Any other failure
 // ends the inspection.
-func (in *inspection) ask(ctx context.Context, args ...any) (fields map[string]string, refusal error) {
+func (in *inspection) query(ctx context.Context, args ...any) (fields map[string]string, refusal error) {
 	if in.err != nil {
 		return nil, nil
 	}
 	type answer struct {
 		fields  map[string]string
-		refusal error // is no error for Retry, which would wait for NOREPLICAS or MOVED to pass
+		refusal error // error reply; hidden from Retry, which would retry NOREPLICAS or MOVED
 	}
 	var a answer
 	a, in.err = rediscall.Retry(ctx, in.calls, "", func(ctx context.Context) (answer, error) {
@@ -75,7 +75,7 @@ func (in *inspection) ask(ctx context.Context, args ...any) (fields map[string]s
 
 // config returns the value of a setting, or "" if the server hides it.
 func (in *inspection) config(ctx context.Context, name string) string {
-	fields, _ := in.ask(ctx, "config", "get", name)
+	fields, _ := in.query(ctx, "config", "get", name)
 	return fields[name]
 }
 

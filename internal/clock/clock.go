@@ -24,9 +24,9 @@ const (
 	// milliseconds.
 	lifetime = time.Minute
 
-	// If the error of an estimate can be larger than goodError, or Redis has not replied, it is asked
-	// again after firstPause. A distant server never gives a better estimate, so each pause is
-	// pauseGrowth times the last, up to the lifetime.
+	// If Redis has not replied, or the error of an estimate may exceed goodError, the Clock asks again
+	// after firstPause. A distant server never gives a better estimate, so the pauses grow by the factor
+	// pauseGrowth, up to lifetime.
 	goodError   = 5 * time.Millisecond
 	firstPause  = time.Second
 	pauseGrowth = 4
@@ -48,19 +48,19 @@ type Clock struct {
 	mu        sync.Mutex
 	current   estimate
 	refresh   time.Time     // when Redis is asked again
-	pause     time.Duration // from the next request to the one after it, unless it gives a good estimate
-	roundTrip time.Duration // of the latest request
+	pause     time.Duration // pause after the next request, unless that gives a good estimate
+	roundTrip time.Duration // duration of the latest request
 }
 
-// An estimate is the time of Redis at a local time.
+// An estimate pairs a local time with Redis's time at the same moment.
 type estimate struct {
 	local, server time.Time
 	wall          time.Time // local without the monotonic clock
 	maxError      time.Duration
 }
 
-// isValid reports whether the two clocks of this machine agree how old the estimate is. They do not if
-// the machine was suspended, since the monotonic clock stops then, or if the wall clock was set.
+// isValid reports whether the estimate exists, and the wall clock and the monotonic clock agree on its
+// age. They disagree if the wall clock was set, or if the machine was suspended, which stops the other.
 func (e estimate) isValid(now time.Time) bool {
 	return !e.local.IsZero() && (now.Round(0).Sub(e.wall)-now.Sub(e.local)).Abs() < lifetime
 }
@@ -111,22 +111,22 @@ func (c *Clock) postpone(now time.Time) {
 }
 
 // tryUpdate waits for an update for at most the given time, because the server that it asks may hang
-// while that of the caller's key is well.
+// while the server of the caller's own command is healthy.
 //
 // go-redis closes the connection of a command whose deadline passes, so the request has only the
-// deadline of the client. It is canceled when the caller leaves, which ends its retries but lets a
-// reply that is on its way arrive.
-func (c *Clock) tryUpdate(ctx context.Context, key string, patience time.Duration) {
+// deadline of the client. It is canceled when the caller returns, which ends its retries but still
+// accepts a reply in flight.
+func (c *Clock) tryUpdate(ctx context.Context, key string, maxWait time.Duration) {
 	if end, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(end)/2) // The caller's own command is still to come.
+		maxWait = min(maxWait, time.Until(end)/2) // The caller's own command is still to come.
 	}
 	request, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	var hungUp atomic.Bool // The caller has ended the request early, which is no failure of Redis.
+	var callerCanceled atomic.Bool // whether the caller has ended the request early, which is not a failure of Redis
 	go func() {
 		defer cancel()
 		err := c.update(request, key)
-		if err == nil || hungUp.Load() || errors.Is(err, redis.ErrClosed) {
+		if err == nil || callerCanceled.Load() || errors.Is(err, redis.ErrClosed) {
 			return
 		}
 		c.failures.Log(request, slog.LevelWarn, "redispatterns: could not read the time of Redis; using the last estimate", "err", err)
@@ -134,8 +134,8 @@ func (c *Clock) tryUpdate(ctx context.Context, key string, patience time.Duratio
 	select {
 	case <-request.Done():
 	case <-ctx.Done():
-		hungUp.Store(true)
-	case <-time.After(patience):
+		callerCanceled.Store(true)
+	case <-time.After(maxWait):
 		if !topology.ObeysDeadlines(c.client.Redis) {
 			// Such a client drops a late reply, so only a longer wait can follow a server that has moved away.
 			c.mu.Lock()
@@ -147,7 +147,7 @@ func (c *Clock) tryUpdate(ctx context.Context, key string, patience time.Duratio
 
 // update replaces the estimate by a new one from the server that has the key.
 func (c *Clock) update(ctx context.Context, key string) error {
-	e, err := c.ask(ctx, key)
+	e, err := c.measure(ctx, key)
 	if err != nil {
 		return err
 	}
@@ -170,8 +170,8 @@ func (c *Clock) update(ctx context.Context, key string) error {
 	return nil
 }
 
-// ask asks Redis for the time. Redis read its clock at some time between the request and the reply.
-func (c *Clock) ask(ctx context.Context, key string) (estimate, error) {
+// measure asks Redis for the time. Redis read its clock at some time between the request and the reply.
+func (c *Clock) measure(ctx context.Context, key string) (estimate, error) {
 	sent := time.Now()
 	reply, err := timeScript.Strings(ctx, c.client, 2, script.Keys{key})
 	if err != nil {
@@ -184,8 +184,8 @@ func (c *Clock) ask(ctx context.Context, key string) (estimate, error) {
 	return estimate{local: local, wall: local.Round(0), server: time.Unix(seconds, micros*1000), maxError: half}, nil
 }
 
-// hasPassed also checks the wall clock, because the monotonic clock stops while a machine is
-// suspended.
+// hasPassed reports whether t is due. It also checks the wall clock, because the monotonic clock stops
+// while a machine is suspended. A t that lies implausibly far ahead means that the wall clock was set back.
 func hasPassed(t, now time.Time) bool {
 	wall := t.Round(0).Sub(now.Round(0))
 	return !now.Before(t) || wall <= 0 || wall > 2*lifetime

@@ -188,7 +188,7 @@ func (w *roleWatch) checkIdle(ctx context.Context, idle int, maxWait time.Durati
 func (w *roleWatch) closeIfDemoted(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
-	conn := oneTry{w.client.Conn()}
+	conn := noRetryConn{w.client.Conn()}
 	defer conn.Close()
 	replica, err := topology.IsReplica(ctx, w.client, conn)
 	if !replica {
@@ -202,11 +202,11 @@ func (w *roleWatch) closeIfDemoted(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// oneTry is a connection whose commands go-redis does not repeat. A Conn never reconnects, so each
+// noRetryConn is a connection whose commands go-redis does not retry. A Conn never reconnects, so each
 // retry would fail again after its backoff.
-type oneTry struct{ *redis.Conn }
+type noRetryConn struct{ *redis.Conn }
 
-func (c oneTry) Process(ctx context.Context, cmd redis.Cmder) error {
+func (c noRetryConn) Process(ctx context.Context, cmd redis.Cmder) error {
 	return c.Conn.Process(ctx, noRetry{cmd})
 }
 

@@ -31,7 +31,7 @@ func OpenWithTLS(ctx context.Context, url string, set func(*tls.Config)) (redis.
 	if t.cluster != nil {
 		set(t.cluster.TLSConfig)
 	}
-	return t.connectInTime(ctx)
+	return t.connectWithTimeout(ctx)
 }
 
 // Address parses a URL and returns how errors would name its server. It connects to nothing.

@@ -46,13 +46,14 @@ func requireEitherName(t *testing.T, first, primary *redistest.Proxy, query stri
 		rdb, err := connect.OpenWithTLS(t.Context(), "rediss://"+first.Addr()+query, func(c *tls.Config) {
 			c.RootCAs, c.ServerName = roots, firstHost
 		})
-		if !tt.accepted {
-			require.ErrorContains(t, err, "failed to verify certificate", tt)
-			continue
+		if err == nil { // On a slow machine, Connect has no time to try the announced primary.
+			err = errors.Join(rdb.Set(t.Context(), "k", "v", 0).Err(), rdb.Close())
 		}
-		require.NoError(t, err, tt)
-		require.NoError(t, rdb.Set(t.Context(), "k", "v", 0).Err(), tt)
-		require.NoError(t, rdb.Close())
+		if tt.accepted {
+			require.NoError(t, err, tt)
+		} else {
+			require.ErrorContains(t, err, "failed to verify certificate", tt)
+		}
 	}
 }
 

@@ -35,17 +35,17 @@ var (
 	tlsParameter = regexp.MustCompile(`^unexpected option: (.*, )?(ssl|tls)`)
 )
 
-// malformed returns the error for a URL that cannot be parsed, given without its scheme.
-func malformed(rest string) error {
+// malformedURLError returns the error for a URL that cannot be parsed, given without its scheme.
+func malformedURLError(rest string) error {
 	if severalHosts.MatchString(rest) {
 		return errSeveralHosts
 	}
 	return errMalformedURL
 }
 
-// rejected rewords an error of go-redis's parser without the value that it quotes. The names of
+// rewordParseError rewords an error of go-redis's parser without the value that it quotes. The names of
 // unknown parameters stay.
-func rejected(err error) error {
+func rewordParseError(err error) error {
 	text := strings.TrimPrefix(err.Error(), "redis: ")
 	switch {
 	case tlsParameter.MatchString(text):
@@ -61,9 +61,9 @@ func rejected(err error) error {
 // Such a URL could reach no server, so refusing it costs nothing.
 func mayHideSecret(u *url.URL, query url.Values) bool {
 	if _, err := netip.ParseAddr(u.Hostname()); err != nil && strings.Contains(u.Hostname(), ":") {
-		return true // Without its @, "user:password@host" passes for the host.
+		return true // Without its @, "user:password@host" is parsed as the host.
 	}
-	isOdd := func(addr string) bool {
+	isSuspicious := func(addr string) bool {
 		if _, port, err := net.SplitHostPort(addr); err == nil && port != "" {
 			if _, err := net.LookupPort("tcp", port); err != nil { // as in "redis://user:123456", which lacks its host
 				return true
@@ -71,7 +71,7 @@ func mayHideSecret(u *url.URL, query url.Values) bool {
 		}
 		return strings.ContainsAny(addr, ",;=@ ")
 	}
-	return isOdd(u.Host) || slices.ContainsFunc(query["addr"], isOdd) ||
+	return isSuspicious(u.Host) || slices.ContainsFunc(query["addr"], isSuspicious) ||
 		secretInPath.MatchString(u.Path) || secretInName.MatchString(query.Get("master_name"))
 }
 

@@ -11,17 +11,17 @@ import (
 )
 
 // A target is a parsed URL. Most URLs suit both one server and a Cluster, and the server's reply
-// decides. Options that the URL does not suit are nil.
+// decides. The options for the other kinds of deployment are nil.
 type target struct {
 	sentinel   *redis.FailoverOptions
 	single     *redis.Options
 	cluster    *redis.ClusterOptions
-	clusterErr error // why cluster is nil
+	clusterErr error // reason why cluster is nil
 
-	maybeReversed bool // see isMaybeReversed
+	maybeReversed bool // result of isMaybeReversed
 }
 
-// parseTarget returns the options that the URL stands for, with the defaults of Connect.
+// parseTarget returns the options that the URL specifies, with the defaults of Connect.
 func parseTarget(raw string) (target, error) {
 	u, query, err := parseURL(raw)
 	if err != nil {
@@ -50,7 +50,7 @@ func parseTarget(raw string) (target, error) {
 	case secretInQuery:
 		return target{}, errMalformedURL
 	}
-	return target{}, rejected(err)
+	return target{}, rewordParseError(err)
 }
 
 // poolSizes are the parameters for which go-redis parses any number, but then panics on a huge one.
@@ -75,13 +75,13 @@ func parseURL(raw string) (*url.URL, url.Values, error) {
 		return nil, nil, errAzureFormat
 	}
 	u, err := url.Parse(raw)
-	// An unescaped # or / in a password would make its beginning pass for the address.
+	// An unescaped # or / in a password would make its beginning look like the address.
 	if err != nil || u.Fragment != "" || (u.Scheme != "unix" && strings.Contains(u.Path, "@")) {
-		return nil, nil, malformed(rest)
+		return nil, nil, malformedURLError(rest)
 	}
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil || mayHideSecret(u, query) {
-		return nil, nil, malformed(rest)
+		return nil, nil, malformedURLError(rest)
 	}
 	u.Scheme = strings.Replace(u.Scheme, "valkey", "redis", 1)
 	if u.Scheme != "redis" && u.Scheme != "rediss" && u.Scheme != "unix" {

@@ -1,4 +1,4 @@
-// Package keyscan lists the keys of one server, or of every master of a Cluster or Ring, in constant
+// Package keyscan lists the keys of one server, or of every primary of a Cluster or Ring, in constant
 // memory and without blocking Redis.
 //
 // A scan that ends without an error has yielded every matching key that stayed on its server
@@ -27,7 +27,7 @@ import (
 const Count = 1000
 
 // ErrFailover ends a scan whose server was restarted or replaced. A cursor is valid only in the
-// process that issued it, so going on would skip keys.
+// process that issued it, so continuing would skip keys.
 var ErrFailover = errors.New("the server was restarted or replaced during the scan")
 
 // Escape returns a pattern that matches text literally.
@@ -39,13 +39,13 @@ var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`
 // empty. An error is the last thing it yields. The timeout applies to each page.
 func Pages(ctx context.Context, c topology.Client, timeout time.Duration, pattern string) iter.Seq2[[]string, error] {
 	return func(yield func([]string, error) bool) {
-		masters, err := mastersOf(ctx, c, timeout)
+		primaries, err := primariesOf(ctx, c, timeout)
 		if err != nil {
 			yield(nil, err)
 			return
 		}
-		for _, master := range masters {
-			for s := (scan{server: master, pattern: pattern}); !s.done; {
+		for _, primary := range primaries {
+			for s := (scan{server: primary, pattern: pattern}); !s.done; {
 				keys, err := s.next(ctx)
 				if !yield(keys, err) || err != nil {
 					return
@@ -55,24 +55,24 @@ func Pages(ctx context.Context, c topology.Client, timeout time.Duration, patter
 	}
 }
 
-// mastersOf lists the masters first, so that the caller sees their keys in one goroutine.
-func mastersOf(ctx context.Context, c topology.Client, timeout time.Duration) ([]*rediscall.Client, error) {
+// primariesOf returns a client for each primary. Scanning inside ForEachMaster would yield from several goroutines.
+func primariesOf(ctx context.Context, c topology.Client, timeout time.Duration) ([]*rediscall.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var mu sync.Mutex
-	var masters []*rediscall.Client
+	var primaries []*rediscall.Client
 	err := topology.ForEachMaster(ctx, c, func(_ context.Context, server topology.Client) error {
-		master, err := rediscall.NewClient(server, timeout)
+		primary, err := rediscall.NewClient(server, timeout)
 		mu.Lock()
 		defer mu.Unlock()
-		masters = append(masters, master)
+		primaries = append(primaries, primary)
 		return err
 	})
 	if err != nil {
 		// The cause is not wrapped, because this timeout must not look like the caller's deadline.
 		return nil, fmt.Errorf("list the masters: %v", err)
 	}
-	return masters, nil
+	return primaries, nil
 }
 
 // A scan is one pass over the keys of one server.
@@ -81,7 +81,7 @@ type scan struct {
 	pattern string
 
 	cursor  uint64
-	process string // that issued the cursor
+	process string // identity of the server process that issued cursor
 	done    bool
 }
 
@@ -99,7 +99,7 @@ func (s *scan) next(ctx context.Context) ([]string, error) {
 		info := redis.NewStringCmd(ctx, "info", "server", "replication")
 		err := s.server.Pipelined(ctx, keys, info)
 		if keys.Err() == nil && rediscall.IsServerError(info.Err()) {
-			err = nil // an ACL or a proxy that refuses INFO costs the safeguard, not the scan
+			err = nil // if an ACL or a proxy refuses INFO, the scan continues without detecting failovers
 		}
 		p := page{process: processOf(info.Val())}
 		p.keys, p.cursor = keys.Val()
@@ -115,7 +115,7 @@ func (s *scan) next(ctx context.Context) ([]string, error) {
 	return p.keys, nil
 }
 
-// processOf identifies a server by its reply to INFO. The role counts, because a demoted master may
+// processOf identifies a server by its reply to INFO. The role counts, because a demoted primary may
 // load all its keys again.
 func processOf(info string) (process string) {
 	for line := range strings.Lines(info) {

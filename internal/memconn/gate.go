@@ -6,12 +6,12 @@ import (
 )
 
 // A Gate breaks the connections that are in use during a simulated outage: subscriptions, blocking
-// commands and calls under way. Idle connections stay intact, because a pool would notice a broken
+// commands and calls in flight. Idle connections stay intact, because a pool would notice a broken
 // one only by failing a call after the outage. The zero value is open, and so is a nil Gate.
 type Gate struct {
 	shut atomic.Bool
 
-	mu      sync.Mutex // taken before a stream's lock
+	mu      sync.Mutex // guards readers; taken before a stream's lock
 	readers map[*stream]struct{}
 }
 

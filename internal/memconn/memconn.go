@@ -1,9 +1,9 @@
 // Package memconn connects a client to a miniredis in the same process, without a socket. It serves
 // package memredis and the tests that run in virtual time.
 //
-// A write never waits for buffer space. On net.Pipe, which miniredis offers, a long pipeline deadlocks: the server
-// cannot write its first reply while the client still writes commands. A read blocks durably in the
-// sense of testing/synctest, and its deadline follows the bubble's clock.
+// A write never waits for buffer space. On net.Pipe, which miniredis offers, a long pipeline deadlocks:
+// the server cannot write its first reply while the client still writes commands. A read blocks durably
+// in the sense of testing/synctest, and its deadline follows the bubble's clock.
 //
 // The package imports miniredis and no other package of this module.
 package memconn
@@ -20,7 +20,7 @@ import (
 	"github.com/alicebob/miniredis/v2/server"
 )
 
-// Start makes m serve without a listener, unless it serves already, and returns its server.
+// Start makes m serve without a listener, unless it is already running, and returns its server.
 func Start(m *miniredis.Miniredis) *server.Server {
 	for {
 		m.Lock()
@@ -52,7 +52,7 @@ type stream struct {
 	drained       sync.Cond // signal for awaitDrained
 	unread        bytes.Buffer
 	closed        bool
-	waiting       bool // the reader is blocked
+	waiting       bool // whether the reader is blocked
 	readDeadline  time.Time
 	writeDeadline time.Time
 }

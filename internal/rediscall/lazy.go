@@ -12,11 +12,11 @@ import (
 // in the parent. It is safe for concurrent use, because a batch or an abandoned call outlives its caller.
 type lazyDeadline struct {
 	parent   context.Context
-	deadline time.Time // before that of parent
+	deadline time.Time // own deadline, which is earlier than that of parent
 
-	ended atomic.Bool
-	built atomic.Bool // ctx and cancel are set
-	mu    sync.Mutex  // is held to build them
+	ended atomic.Bool // whether end has been called
+	built atomic.Bool // whether ctx and cancel are set
+	mu    sync.Mutex  // held while they are built
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -58,14 +58,15 @@ func (l *lazyDeadline) build() context.Context {
 	return l.ctx
 }
 
-// end is the CancelFunc of l, which may be nil.
+// end cancels l. It does nothing if l is nil.
 func (l *lazyDeadline) end() {
 	if l == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended.Store(true); l.built.Load() {
+	l.ended.Store(true)
+	if l.built.Load() {
 		l.cancel()
 	}
 }

@@ -17,42 +17,49 @@ const (
 	firstBackoff = 10 * time.Millisecond
 	maxBackoff   = 500 * time.Millisecond
 
-	// A slot that moves to another server does so within this time.
+	// moveTime is how long a call waits for a slot that is moving to another server.
 	moveTime    = 3 * time.Second
 	moveBackoff = 50 * time.Millisecond
 )
 
-// repeat runs attempt until it succeeds, fails for good, or ctx is done. If attempt may not be executed
-// twice, it runs again only after an error which proves that Redis has not executed it.
-func repeat[T any](
-	ctx context.Context, c *Client, key string, repeatable bool, attempt func(context.Context) (T, error),
+// A retryPolicy says after which errors an attempt runs again.
+type retryPolicy int
+
+const (
+	idempotent retryPolicy = iota // after any transient error
+	atMostOnce                    // only after an error which proves that Redis has not executed it
+)
+
+// retry runs attempt until it succeeds, fails permanently, runs out of attempts, or ctx is done.
+func retry[T any](
+	ctx context.Context, c *Client, key string, policy retryPolicy, attempt func(context.Context) (T, error),
 ) (T, error) {
 	var none T
 	if err := ctx.Err(); err != nil {
 		return none, unsentError{err}
 	}
 	retries := schedule{client: c.Redis, key: key, backoff: firstBackoff}
-	var cause error // of the failure of the attempt before
-	sent := false   // Redis may have executed an attempt
+	var cause error // error of the previous attempt
+	sent := false   // whether Redis may have executed an attempt
 	for {
 		value, err := attempt(ctx)
 		if err == nil || err == redis.Nil {
 			return value, err
 		}
-		temporary, unsent := isTemporary(err), IsUnsent(err)
+		transient, unsent := isTransient(err), IsUnsent(err)
 		switch {
-		case IsServerError(err) && !temporary:
+		case IsServerError(err) && !transient:
 			return value, err
 		case isContextError(err):
 			return none, cmp.Or(cause, error(unsentError{err}))
-		case !repeatable && !temporary && !unsent:
+		case policy == atMostOnce && !transient && !unsent:
 			if isDisconnect(err) {
 				c.discardDeadConns(ctx, key)
 			}
 			return none, unknownError{err}
 		case sent && unsent:
 			err = retriedError{err}
-		case !temporary && !unsent:
+		case !transient && !unsent:
 			sent = true
 		}
 		if errors.Is(err, redis.ErrClosed) || has[simulatedError](err) || !retries.wait(ctx, err) {
@@ -84,9 +91,9 @@ type schedule struct {
 
 	failures    int
 	backoff     time.Duration
-	movingSince time.Time // the first refusal because the slot is moving
+	movingSince time.Time // time of the first refusal because the slot is moving
 	disconnects int
-	idleConns   int // in the pool at the first disconnect
+	idleConns   int // size of the idle pool at the first disconnect
 }
 
 // wait pauses after an attempt that failed with err, and reports whether to make another.
@@ -109,8 +116,8 @@ func (s *schedule) wait(ctx context.Context, err error) bool {
 
 // poolMayBeDead counts a disconnect, and reports whether more dead connections may follow. Idle
 // connections die together: the server closes them, which under TLS shows only when each is used, or
-// they all lead to a primary that has been demoted.
-// Those attempts say nothing about the server's health, so they need no pause and do not count.
+// they all lead to a primary that has been demoted. Such attempts say nothing about the server's health,
+// so they need no pause and do not count as failures.
 func (s *schedule) poolMayBeDead(ctx context.Context) bool {
 	if s.disconnects == 0 {
 		_, s.idleConns = topology.IdleConns(ctx, s.client, s.key)
@@ -119,7 +126,7 @@ func (s *schedule) poolMayBeDead(ctx context.Context) bool {
 	return s.disconnects <= s.idleConns
 }
 
-// slotIsMoving is isMoving, except that a plain client would wait in vain for MOVED to pass.
+// slotIsMoving is isMoving, except that a plain client would get MOVED forever.
 func (s *schedule) slotIsMoving(err error) bool {
 	if _, moved := redis.IsMovedError(err); moved {
 		return !topology.IsSingle(s.client) && !topology.IsRing(s.client)

@@ -23,7 +23,7 @@ func (c *Client) Process(ctx context.Context, cmd redis.Cmder) error {
 }
 
 // Pipelined is like Process for several commands in one round trip. Afterwards each command has its
-// reply or an error. Pipelined returns the first error, but prefers a missing reply to an error reply.
+// reply or an error. Pipelined returns the first error, but prefers a network error to an error reply.
 func (c *Client) Pipelined(ctx context.Context, cmds ...redis.Cmder) error {
 	if len(cmds) == 0 {
 		return nil
@@ -55,8 +55,8 @@ func (c *Client) Pipelined(ctx context.Context, cmds ...redis.Cmder) error {
 	return first
 }
 
-// exec sends cmds in one pipeline. It reuses a Pipeliner where it can, because a new one costs four
-// of the thirty allocations of a session load.
+// exec sends cmds in one pipeline. It reuses a Pipeliner where it can, because a new one costs
+// several allocations.
 func (c *Client) exec(ctx context.Context, cmds []redis.Cmder) error {
 	if c.pipelines == nil {
 		_, err := c.Redis.Pipelined(ctx, func(p redis.Pipeliner) error { return enqueue(ctx, p, cmds) })
@@ -91,8 +91,8 @@ func stemsFrom(err error, cmds []redis.Cmder) bool {
 	return false
 }
 
-// noRetry is a command that go-redis does not repeat. This package repeats commands itself, because
-// only then it knows what happened before.
+// noRetry is a command that go-redis does not retry. This package retries commands itself, because
+// only then does it know whether an earlier attempt was sent.
 type noRetry struct{ redis.Cmder }
 
 func (noRetry) NoRetry() bool { return true }

@@ -12,8 +12,8 @@ import (
 // errTimeLimit is the cause of a context that the timeout of a Client has ended.
 var errTimeLimit = errors.New("the call to Redis timed out")
 
-// limit returns ctx with a deadline that is no later than the client's timeout. The caller ends the
-// second result, which is nil if ctx has such a deadline already.
+// limit returns ctx with a deadline that is no later than the client's timeout. The caller must call end
+// on the second result, which is nil if ctx has such a deadline already.
 func (c *Client) limit(ctx context.Context) (context.Context, *lazyDeadline) {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= c.timeout {
 		return ctx, nil
@@ -27,16 +27,16 @@ func callerEnded(limited context.Context) bool {
 	return ContextErr(limited) != nil && context.Cause(limited) != errTimeLimit
 }
 
-// maxUnfinished is how many calls to one server may be abandoned and still run. Until one of them ends,
+// maxAbandoned is how many calls to one server may be abandoned and still running. Until one of them ends,
 // further calls fail at once.
-const maxUnfinished = 100
+const maxAbandoned = 100
 
-// waitsForConnection is how long an abandoned call has to end by itself, as go-redis does if it still waits
-// for a connection. Then it is known that nothing was sent.
-const waitsForConnection = 10 * time.Millisecond
+// abandonGrace is how long a call may take to return after its context is done. go-redis returns at once
+// if it is still waiting for a connection, and its error then proves that nothing was sent.
+const abandonGrace = 10 * time.Millisecond
 
 // abandonable runs fn in a goroutine and leaves it there if ctx is done before fn returns.
-func abandonable[T any](ctx context.Context, unfinished *atomic.Int32, fn func() (T, error)) (T, error) {
+func abandonable[T any](ctx context.Context, abandoned *atomic.Int32, fn func() (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
@@ -45,16 +45,16 @@ func abandonable[T any](ctx context.Context, unfinished *atomic.Int32, fn func()
 	if err := ctx.Err(); err != nil {
 		return none, unsentError{err}
 	}
-	if unfinished.Load() >= maxUnfinished {
+	if abandoned.Load() >= maxAbandoned {
 		return none, errBusy
 	}
-	var ended atomic.Bool // fn has returned, or the caller has left
+	var ended atomic.Bool // set by whichever comes first: fn returns, or the caller abandons it
 	results := make(chan result, 1)
 	go func() {
 		value, err := fn()
 		results <- result{value, err}
 		if ended.Swap(true) {
-			unfinished.Add(-1)
+			abandoned.Add(-1)
 		}
 	}()
 	select {
@@ -65,11 +65,11 @@ func abandonable[T any](ctx context.Context, unfinished *atomic.Int32, fn func()
 	select {
 	case r := <-results:
 		return r.value, r.err
-	case <-time.After(waitsForConnection):
+	case <-time.After(abandonGrace):
 	}
-	unfinished.Add(1)
+	abandoned.Add(1)
 	if ended.Swap(true) {
-		unfinished.Add(-1)
+		abandoned.Add(-1)
 	}
 	return none, unknownError{ctx.Err()}
 }
@@ -77,7 +77,7 @@ func abandonable[T any](ctx context.Context, unfinished *atomic.Int32, fn func()
 // errBusy is returned instead of abandoning yet another call.
 var errBusy = unsentError{errors.New("too many calls are waiting for Redis, which does not reply")}
 
-// explain returns err with the reason why the call ended early, if it did. If only the time limit of c is over, the
+// explain returns err with the reason why the call ended early, if it did. If only the timeout of c has expired, the
 // error does not match context.DeadlineExceeded: callers would take that for the end of their own context.
 func (c *Client) explain(ctx context.Context, err error) error {
 	if IsServerError(err) {
@@ -110,7 +110,7 @@ func (c *Client) timedOut(err error) error {
 	return timeoutError{fmt.Sprintf("no reply from Redis within %v", c.timeout), err}
 }
 
-// A timeoutError matches all that its cause matches, except context.DeadlineExceeded.
+// A timeoutError matches everything that its cause matches, except context.DeadlineExceeded.
 type timeoutError struct {
 	text  string
 	cause error
@@ -124,7 +124,7 @@ func (e timeoutError) Is(target error) bool {
 
 func (e timeoutError) As(target any) bool { return errors.As(e.cause, target) }
 
-// Sleep waits for d. It reports whether ctx is still valid then.
+// Sleep waits for d. It returns false if ctx is done by then.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -12,13 +12,13 @@ import (
 )
 
 // translate turns an error of go-redis, a hook or a proxy into one that callers can classify, and adds
-// the cure to replies that reveal a wrong setup.
+// the fix to replies that reveal a wrong setup.
 func (c *Client) translate(err error) error {
 	if err == redis.Nil {
 		return err
 	}
 	// This error has no type. It joins the replies of the Sentinels, which are nil if they do not
-	// know the master, and must not pass for a reply of Redis.
+	// know the primary, and must not be mistaken for a reply of Redis.
 	if text := err.Error(); strings.Contains(text, "all sentinels specified in configuration are unreachable") {
 		text = strings.ReplaceAll(text, "\n", "; ")
 		if errors.Is(err, redis.Nil) {
@@ -55,7 +55,7 @@ var proxyFailures = []string{
 	"connection reset", "connection close", "broken pipe", "backend conn",
 }
 
-// isProxyFailure reports whether an error reply leaves open if Redis has executed the command.
+// isProxyFailure reports whether an error reply comes from a proxy that may have forwarded the command.
 func isProxyFailure(reply string) bool {
 	// Redis's own errors can quote keys and users. They have a code such as NOPERM, or name a script.
 	code, _, _ := strings.Cut(reply, " ")
@@ -74,7 +74,7 @@ func isFromRedis6(reply string) bool {
 		(strings.Contains(reply, "Error running script (call to f_") && strings.Contains(reply, "syntax error"))
 }
 
-// A rewordedError is its cause with another text.
+// A rewordedError wraps an error and replaces its text.
 type rewordedError struct {
 	text  string
 	cause error

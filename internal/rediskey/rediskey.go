@@ -25,7 +25,7 @@ func CheckPrefix(prefix string) error {
 	return nil
 }
 
-// CheckName returns an error if name is empty or could be taken for a companion key.
+// CheckName returns an error if name is empty or could be mistaken for a companion key.
 func CheckName(name string) error {
 	switch {
 	case name == "":
@@ -37,28 +37,30 @@ func CheckName(name string) error {
 }
 
 // Companion returns the companion key of the given kind, such as "queue", of the key prefix + name.
-// The prefix is not empty, both have passed their checks, and kind consists of letters.
+// The prefix must not be empty, prefix and name must be valid, and kind must consist of letters.
 func Companion(prefix, kind, name string) string {
 	key := prefix + name
 	before, after := Tag(key)
 	return prefix + "~" + kind + ":" + before + key + after
 }
 
-// Tag returns what stands before and after key in its companion keys, so that they lie in the same slot.
+// Tag returns the text that surrounds key in its companion keys, and puts them in the same slot.
 func Tag(key string) (before, after string) {
 	if _, ok := hashTag(key); ok {
 		return "", ""
 	}
 	if strings.Contains(key, "}") {
+		// Braces around such a key would end at its own }, so use a tag with the same slot.
 		return "{" + tagFor(Slot(key)) + "}", ""
 	}
 	return "{", "}"
 }
 
 // tagFor returns a number that, as a hash tag, selects the given slot.
-func tagFor(slot int) string { return strconv.Itoa(numbers()[slot]) }
+func tagFor(slot int) string { return strconv.Itoa(tagsBySlot()[slot]) }
 
-var numbers = sync.OnceValue(func() *[Slots]int {
+// tagsBySlot holds the smallest positive number that hashes to each slot.
+var tagsBySlot = sync.OnceValue(func() *[Slots]int {
 	table, missing := new([Slots]int), Slots
 	for n := 1; missing > 0; n++ {
 		if slot := Slot(strconv.Itoa(n)); table[slot] == 0 {

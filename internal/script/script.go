@@ -17,25 +17,25 @@ import (
 
 // A Script is Lua source code that Redis caches. It is safe for concurrent use.
 type Script struct {
-	source, sha any // strings, boxed once
-	repeatable  bool
-	refused     func(error) bool // see NoWait
+	source, sha any              // strings, converted to any once to save allocations
+	idempotent  bool             // whether a lost reply is retried
+	refused     func(error) bool // argument of NoWait, or nil
 }
 
 // New returns a script whose source consists of the given parts: a prelude with shared functions, for
 // example, and the script's own file. Running it twice must have the same effect as running it once,
-// because it is repeated if no reply comes. Use NoRetry for other scripts.
+// because it is retried if no reply comes. Use NoRetry for other scripts.
 func New(parts ...string) *Script {
 	source := strings.Join(parts, "\n")
 	sum := sha1.Sum([]byte(source))
-	return &Script{source: source, sha: hex.EncodeToString(sum[:]), repeatable: true}
+	return &Script{source: source, sha: hex.EncodeToString(sum[:]), idempotent: true}
 }
 
-// NoRetry returns a copy of s that is not repeated if it may have been executed. In that case
+// NoRetry returns a copy of s that is not retried if it may have been executed. In that case
 // rediscall.MayHaveExecuted reports true for the error.
 func (s *Script) NoRetry() *Script {
 	once := *s
-	once.repeatable = false
+	once.idempotent = false
 	return &once
 }
 
@@ -44,12 +44,12 @@ func (s *Script) NoRetry() *Script {
 // refused reports true for the error of such a call, that error is returned at once, so that the caller
 // can try fewer keys. A call with one key waits as usual.
 func (s *Script) NoWait(refused func(error) bool) *Script {
-	impatient := *s
-	impatient.refused = refused
-	return &impatient
+	noWait := *s
+	noWait.refused = refused
+	return &noWait
 }
 
-// Keys are the keys of a script. They are boxed, so that a caller can build them once.
+// Keys are the keys of a script. They are strings of type any, so that a caller can convert them once.
 type Keys []any
 
 // AnyLength, as the length of a reply, accepts every length.
@@ -70,7 +70,7 @@ func (s *Script) Ints(ctx context.Context, c *rediscall.Client, n int, keys Keys
 	if err != nil {
 		return nil, err
 	}
-	return sized(cmd.Val(), n)
+	return checkLength(cmd.Val(), n)
 }
 
 // Strings runs the script and returns the n strings it returns. An integer becomes its decimal text,
@@ -80,7 +80,7 @@ func (s *Script) Strings(ctx context.Context, c *rediscall.Client, n int, keys K
 	if err != nil {
 		return nil, err
 	}
-	return sized(cmd.Val(), n)
+	return checkLength(cmd.Val(), n)
 }
 
 // Value runs the script and returns its reply as redis.Cmd does. It is for replies of mixed types; the
@@ -93,7 +93,7 @@ func (s *Script) Value(ctx context.Context, c *rediscall.Client, keys Keys, args
 	return cmd.Val(), nil
 }
 
-func sized[T any](reply []T, n int) ([]T, error) {
+func checkLength[T any](reply []T, n int) ([]T, error) {
 	if n != AnyLength && len(reply) != n {
 		return nil, fmt.Errorf("the script returned %d values, not %d", len(reply), n)
 	}
@@ -133,15 +133,15 @@ func run[C redis.Cmder](
 	}
 	var cmd C
 	var err error
-	if s.repeatable {
+	if s.idempotent {
 		cmd, err = rediscall.Retry(ctx, c, key, attempt)
 	} else {
 		cmd, err = rediscall.RetryIfNotExecuted(ctx, c, key, attempt)
 	}
-	if err == nil && noWait {
-		err = cmd.Err()
+	if err != nil || !noWait {
+		return cmd, err
 	}
-	return cmd, err
+	return cmd, cmd.Err()
 }
 
 // Words runs the script and splits the string it returns at spaces. That costs both sides less than

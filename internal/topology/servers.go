@@ -11,7 +11,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediskey"
 )
 
-// PerServer has a value of type T for each server. The zero value is ready for use.
+// PerServer holds a value of type T for each server. The zero value is ready for use.
 type PerServer[T any] struct{ values sync.Map }
 
 // At returns the value for the server with the given name, as returned by Servers.Name. A new server has
@@ -24,11 +24,11 @@ func (p *PerServer[T]) At(server string) *T {
 	return value.(*T)
 }
 
-// Servers names the server that has a key.
+// Servers maps keys to the names of their servers.
 type Servers struct {
-	single bool                                    // there is only one
-	find   func(key string) (*redis.Client, error) // nil if the client cannot tell
-	ready  *atomic.Bool                            // find returns at once, because Redis has replied before
+	single bool                                    // whether there is only one server
+	find   func(key string) (*redis.Client, error) // lookup of a key's server; nil if the client has none
+	ready  *atomic.Bool                            // whether Redis has replied before, so that find does not block
 }
 
 // NewServers returns the Servers of c.
@@ -37,7 +37,7 @@ func NewServers(c Client) Servers {
 	switch c := c.(type) {
 	case single:
 		s.single = true
-	case masterFinder:
+	case primaryFinder:
 		s.find = func(key string) (*redis.Client, error) { return c.MasterForKey(context.Background(), key) }
 	case shardFinder:
 		s.find = c.GetShardClientForKey
@@ -45,7 +45,7 @@ func NewServers(c Client) Servers {
 	return s
 }
 
-// Replied notes that Redis has replied, so that the map of a cluster is known.
+// Replied notes that Redis has replied, which means that a cluster client has its slot map.
 func (s *Servers) Replied() {
 	if s.find != nil && !s.ready.Load() {
 		s.ready.Store(true)

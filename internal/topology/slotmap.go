@@ -13,7 +13,7 @@ import (
 const slotMapTimeout = time.Second
 
 // NewClusterClient returns a cluster client that limits how long a reload of the slot map waits for
-// one node. go-redis asks the nodes one by one in random order, so a master that hangs would hide its
+// one node. go-redis asks the nodes one by one in random order, so a primary that hangs would hide its
 // own failover for a whole ReadTimeout. The node at seed, which is known to be alive, has no limit
 // until the first map has arrived: a new connection over a long distance can take more than a second.
 func NewClusterClient(options redis.ClusterOptions, seed string) *redis.ClusterClient {
@@ -28,7 +28,7 @@ func NewClusterClient(options redis.ClusterOptions, seed string) *redis.ClusterC
 // slotMapLimit is the hook that applies slotMapTimeout to one node.
 type slotMapLimit struct {
 	isSeed bool
-	loaded *atomic.Bool // some node has sent the map
+	loaded *atomic.Bool // whether any node has sent the map
 }
 
 func (l slotMapLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {

@@ -1,4 +1,4 @@
-// Package topology tells what stands behind a go-redis client: one server, a Cluster or a Ring, and
+// Package topology finds out what is behind a go-redis client: one server, a Cluster or a Ring, and
 // which server has a key. It asks for capabilities by interface, so that wrapped clients work. No
 // other package probes the type of a client.
 package topology
@@ -22,7 +22,7 @@ type (
 	cluster interface{ Options() *redis.ClusterOptions }
 	ring    interface{ Options() *redis.RingOptions }
 
-	masterFinder interface {
+	primaryFinder interface {
 		MasterForKey(context.Context, string) (*redis.Client, error)
 	}
 	shardFinder interface {
@@ -71,7 +71,7 @@ func PipelineMaker(c Client) func() redis.Pipeliner {
 	return nil
 }
 
-// Reload makes a cluster client read the map of slots again, in the background. It does nothing for
+// Reload makes a cluster client reload its slot map, in the background. It does nothing for
 // other clients.
 func Reload(c Client) {
 	if c, ok := c.(interface{ ReloadState(context.Context) }); ok {
@@ -83,7 +83,7 @@ func Reload(c Client) {
 // c cannot name that server.
 func ServerOf(c Client) func(ctx context.Context, key string) (Client, error) {
 	switch finder := c.(type) {
-	case masterFinder:
+	case primaryFinder:
 		return func(ctx context.Context, key string) (Client, error) { return finder.MasterForKey(ctx, key) }
 	case shardFinder:
 		return func(_ context.Context, key string) (Client, error) { return finder.GetShardClientForKey(key) }
@@ -102,7 +102,7 @@ func Database(c Client) (addr string, db int, ok bool) {
 	return "", 0, false
 }
 
-// ForEachMaster calls fn with a client of each master or shard, concurrently, and returns the first
+// ForEachMaster calls fn with a client of each primary or shard, concurrently, and returns the first
 // error. If c cannot list its servers, fn is called once with c.
 func ForEachMaster(ctx context.Context, c Client, fn func(context.Context, Client) error) error {
 	type visitor = func(context.Context, *redis.Client) error
