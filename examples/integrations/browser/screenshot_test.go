@@ -28,6 +28,8 @@ func TestScreenshot(t *testing.T) {
 	p.click(`#scoring button[value="100"]`)
 	p.eventually(`text("#last").includes("aoi +100") && text("#climbed").includes("rank " + $("#around .me b").textContent) &&
 		document.getAnimations().length === 0`)
+	// During a hand-over, the workers are ahead of the boxes below them.
+	p.eventually(`text("#order-by") === "worker " + lanes("holding")[0] && text("#lock-waiters") === String(lanes("waiting").length)`)
 	png, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file, png, 0o644))
