@@ -39,7 +39,8 @@ func TestCommandKeepsItsFlags(t *testing.T) {
 	}
 
 	var checked []string
-	for _, listed := range listedCommand.FindAllStringSubmatch(help(old), -1) {
+	commands, _, _ := strings.Cut(help(old), "Example:")
+	for _, listed := range listedCommand.FindAllStringSubmatch(commands, -1) {
 		command := strings.Fields(listed[1])
 		usage := help(current, command...)
 		for _, flag := range listedFlag.FindAllStringSubmatch(help(old, command...), -1) {
