@@ -50,7 +50,7 @@ func TestInputIsText(t *testing.T) {
 
 func TestBurstAtWindowEdge(t *testing.T) {
 	p := open(t, serve(t), 1280, 900, "light")
-	p.eventually(`text("#limits .next").startsWith("In ")`) // the page begins by itself
+	p.eventually(`/: [1-9]\d* allowed/.test($("[data-way=fixed] canvas").ariaLabel)`) // the page begins by itself
 	for !value[bool](p, `text("[data-way=fixed] .most") === "peak: 20 in 10 s"`) {
 		p.burstAtEdge() // again, if the machine was late for the edge
 	}
