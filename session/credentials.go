@@ -17,6 +17,7 @@ import (
 //
 // A copy from List has no token and counts as "replaced". A copy from ByID or All is always allowed,
 // because the caller asked for the session whoever has it. Reload and Rotate need a valid token.
+// End is also allowed whenever the copy shows the session's user, because its refusal is silent.
 
 // credentials are what entitles a copy of a session to read and change the stored session.
 type credentials struct {

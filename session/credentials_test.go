@@ -77,8 +77,32 @@ func TestCopyThatReadsBetweenSaveAndRotate(t *testing.T) {
 	require.NoError(t, planted.Reload(ctx))
 	require.NoError(t, victim.Rotate(ctx))
 	require.ErrorIs(t, writes["save"](planted, rename), session.ErrNotFound)
-	require.NoError(t, planted.End(ctx))
-	load(t, store, victim.Token())
+	require.Equal(t, user{UserID: 42}, load(t, store, victim.Token()).Data)
+}
+
+// End reports nothing if it spares a session, so it must not spare one whose user the copy shows.
+func TestEndOfACopyThatShowsTheUser(t *testing.T) {
+	t.Parallel()
+	c := redistest.Mini(t).Client(t)
+	store := newStore[user](t, c, &indexed)
+	for name, prepare := range map[string]func() *session.Session[user]{
+		"reloaded after a login by Save": func() *session.Session[user] {
+			sess := start(t, store, user{})
+			require.NoError(t, writes["save"](load(t, store, sess.Token()), logIn))
+			require.NoError(t, sess.Reload(ctx))
+			return sess
+		},
+		"from a Store without UserField": func() *session.Session[user] {
+			return start(t, newStore[user](t, c, nil), tanaka)
+		},
+	} {
+		sess := prepare()
+		require.NoError(t, load(t, store, sess.Token()).Rotate(ctx), name)
+		require.NoError(t, sess.End(ctx), name)
+		if exists(t, c, sess.ID) {
+			t.Errorf("%s: the session has not ended", name)
+		}
+	}
 }
 
 func TestCopiesThatKeepTheirAccess(t *testing.T) {

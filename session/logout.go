@@ -99,7 +99,7 @@ func (s *Store[T]) end(ctx context.Context, r record, c *credentials) error {
 	}
 	result, err := s.remove(ctx, r, unchanged)
 	if len(result.spared) > 0 {
-		r, err = s.readAuthorized(ctx, r.id, c)
+		r, err = s.rereadForEnd(ctx, r, c)
 		if errors.Is(err, ErrNotFound) {
 			return nil
 		}
@@ -111,6 +111,19 @@ func (s *Store[T]) end(ctx context.Context, r record, c *credentials) error {
 	}
 	s.observe(ctx, Ended, r.owner.user, result.ended...)
 	return err
+}
+
+// rereadForEnd is like readAuthorized, but also accepts a session whose user the earlier record shows. That
+// user differs from the one in c after a Reload, or if the Store has no UserField.
+func (s *Store[T]) rereadForEnd(ctx context.Context, earlier record, c *credentials) (record, error) {
+	r, err := s.db.read(ctx, earlier.id)
+	if err != nil {
+		return record{}, err
+	}
+	if r.owner.user != "" && r.owner.user == earlier.hash[r.owner.tag] {
+		return r, nil
+	}
+	return r, s.authorize(ctx, c, r)
 }
 
 // isRevoked checks the revocation record when a renewal is due, on behalf of reads that never renew. They
