@@ -67,6 +67,15 @@ type stampedNote struct {
 
 func (n stampedNote) MarshalJSON() ([]byte, error) { return n.Time.MarshalJSON() }
 
+type amount struct{ cents int }
+
+func (a *amount) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &a.cents) }
+
+// invoiceTotal inherits an UnmarshalJSON that restores the unexported field which it writes.
+type invoiceTotal struct{ amount }
+
+func (i invoiceTotal) MarshalJSON() ([]byte, error) { return json.Marshal(i.cents) }
+
 func inJSON[V any](v V) jsonField[V] { return jsonField[V]{v} }
 
 func TestOneWayTypesThatLoseData(t *testing.T) {
@@ -113,6 +122,8 @@ func TestOneWayTypesThatComeBack(t *testing.T) {
 	require.Equal(t, withPrivate{Name: "tanaka"}, roundTrip(t, c, inJSON(withPrivate{Name: "tanaka", cache: "dropped"})).V)
 	require.True(t, now.Equal(roundTrip(t, c, inJSON(stampedNote{Time: now})).V.Time))
 	require.Empty(t, roundTrip(t, c, inJSON(rewritten[[]int]{nil, []int{}})).V.V)
+	total := invoiceTotal{amount{1900}}
+	require.Equal(t, total, roundTrip(t, c, inJSON(total)).V)
 	inMap := map[string]apiPointer{"a": {"tanaka", 7}} // where encoding/json does not call the method
 	require.Equal(t, inMap, roundTrip(t, c, inJSON(inMap)).V)
 

@@ -45,7 +45,8 @@ func (c *comparison) lostOneWay(v, back reflect.Value) (path string, lost bool) 
 	c.inOneWay = true
 	path, lost = c.lostByKind(v, back)
 	c.inOneWay = outer
-	return path, lost || c.encodesUnexported(v)
+	// An inherited UnmarshalJSON may have restored the unexported fields. Then back has the same encoding.
+	return path, lost || (c.encodesUnexported(v) && c.differ(v, back))
 }
 
 // encodesUnexported reports whether the method of v writes data from unexported fields, which JSON cannot
