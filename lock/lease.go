@@ -98,6 +98,9 @@ func (l *Lease) ID() string {
 // Released and not Lost. With [Options.NoRenew], the same is true if the lease expires
 // unclaimed after a call of Token, unless this process has an active [Lease.Context] for
 // it. If the process calls Release after that expiry, a Lost event follows.
+//
+// A Locker learns of a transfer by Pub/Sub. If it cannot subscribe, as with a Ring, any
+// removal of the lock after a call of Token counts as a transfer, even an eviction.
 func (l *Lease) Token() string {
 	if l.isZero() {
 		return ""
