@@ -130,7 +130,9 @@ var limitsReset = command{
 -rule, that includes long quotas such as a monthly one.
 
 With -all instead of KEY, it forgets every key and block of the limiter, long
-quotas included. Events that are counted while it runs may be forgotten too.`,
+quotas included. Events that are counted while it runs may be forgotten too.
+So are the counts of a limiter whose Options.Prefix extends this limiter's
+prefix, as app:login: extends app:, because nothing tells their keys apart.`,
 	example: "plan user42 -rule hour -apply",
 	flags:   []string{"namespace", "rule", "all", "apply"},
 	prefix:  limiterPrefix,

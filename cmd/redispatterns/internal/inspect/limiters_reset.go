@@ -104,7 +104,10 @@ func (in *Inspector) resetPass(ctx context.Context, prefix string, apply bool) (
 // exist, and the time of Redis.
 func (in *Inspector) limiterKeys(ctx context.Context, prefix string, keys []string) (ours []string, foreign int64, now time.Time, err error) {
 	clock := redis.NewTimeCmd(ctx, "time")
-	types, cmds := map[string]*redis.StatusCmd{}, []redis.Cmder{clock}
+	types, ttls, cmds := map[string]*redis.StatusCmd{}, map[string]*redis.IntCmd{}, []redis.Cmder{clock}
+	// An application may keep its own data under an Options.Prefix. Its daily counters and its timestamps look
+	// like a limiter's values, but a limiter's keys always expire.
+	mayBeShared := !strings.Contains(prefix, limitRoot)
 	for _, key := range keys {
 		if hasLongerPrefix(key, prefix) {
 			foreign++
@@ -112,6 +115,10 @@ func (in *Inspector) limiterKeys(ctx context.Context, prefix string, keys []stri
 		}
 		types[key] = redis.NewStatusCmd(ctx, "type", key)
 		cmds = append(cmds, types[key])
+		if mayBeShared {
+			ttls[key] = redis.NewIntCmd(ctx, "pttl", key)
+			cmds = append(cmds, ttls[key])
+		}
 	}
 	if err := in.pipeline(ctx, keys[0], cmds...); err != nil {
 		return nil, 0, now, err
@@ -119,6 +126,11 @@ func (in *Inspector) limiterKeys(ctx context.Context, prefix string, keys []stri
 	samples := map[string]redis.Cmder{}
 	cmds = nil
 	for key, keyType := range types {
+		const noTTL = -1 // reply to PTTL
+		if mayBeShared && ttls[key].Val() == noTTL {
+			foreign++
+			continue
+		}
 		switch keyType.Val() {
 		case "none":
 			continue

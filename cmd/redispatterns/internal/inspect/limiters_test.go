@@ -2,6 +2,7 @@ package inspect_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -39,10 +40,16 @@ func TestResetLimiter(t *testing.T) {
 			"text": {"set", "17"}, "hash": {"hset", "visits", "3"}, "board": {"zadd", 12, "ann"}, "list": {"rpush", "1"},
 			"lock:~fence:{" + s.prefix + "lock:a}": {"set", "1798203224192145"},
 		}
+		// Only the lack of a TTL tells these from a fixed window and a token bucket.
+		lookalikes := map[string][]any{"visits:2026-08-09": {"set", "77"}, "last-run": {"set", "1798203224192145"}}
+		maps.Copy(foreign, lookalikes)
 		want := inspect.LimiterKeys{Keys: int64(len(keys) * len(limiters)), Blocked: int64(len(keys))}
 		require.Equal(t, want, s.listed()[0].LimiterKeys)
 		for key, command := range foreign {
 			require.NoError(t, s.Client.Do(t.Context(), append([]any{command[0], s.prefix + key}, command[1:]...)...).Err())
+			if lookalikes[key] == nil {
+				require.NoError(t, s.Client.Expire(t.Context(), s.prefix+key, time.Hour).Err())
+			}
 		}
 		for _, apply := range []bool{false, true} {
 			require.Equal(t, inspect.LimiterReset{Prefix: s.prefix, LimiterKeys: want, Skipped: int64(len(foreign)), Applied: apply}, s.resetAll(apply))
