@@ -104,9 +104,9 @@ type link struct {
 }
 
 // Allow refuses a command during an outage. The error is that of a dial, which tells the caller that
-// nothing was sent.
+// nothing was sent. After Close, the pool refuses the command instead, with redis.ErrClosed.
 func (l *link) Allow() error {
-	if l.gate.IsShut() {
+	if l.gate.IsShut() && !l.isClosed() {
 		return &net.OpError{Op: "dial", Net: "memredis", Err: outageError{}}
 	}
 	return nil
@@ -134,6 +134,12 @@ func (l *link) dial(context.Context, string, string) (net.Conn, error) {
 		return nil, redis.ErrClosed
 	}
 	return memconn.DialOrdered(l.server.commands, &l.gate), nil
+}
+
+func (l *link) isClosed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closed
 }
 
 func (l *link) close() {

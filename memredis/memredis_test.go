@@ -2,6 +2,7 @@ package memredis_test
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -302,6 +303,43 @@ func TestClose(t *testing.T) {
 	require.ErrorIs(t, rdb.Close(), redis.ErrClosed)
 	rdb.SetDown(true)
 	redistest.Eventually(t, func() bool { return goleak.Find(before) == nil }, "no goroutine is left")
+}
+
+func TestCloseDuringAnOutageEndsBackgroundWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // fails if a goroutine is left
+		rdb, ctx := memredis.New(), t.Context()
+		rdb.AddHook(outageAtIncrBy{rdb})
+		limiter, err := ratelimit.NewFixedWindow(rdb, "api", ratelimit.PerHour(10), nil)
+		require.NoError(t, err)
+		_, err = limiter.Allow(ctx, "alice")
+		require.NoError(t, err)
+		_, err = limiter.Allow(ctx, "alice")
+		require.ErrorIs(t, err, ratelimit.ErrNoReply, "the limiter now tries to repair the counter's TTL")
+		synctest.Wait()
+
+		require.NoError(t, rdb.Close())
+		require.ErrorIs(t, rdb.Ping(ctx).Err(), redis.ErrClosed, "whoever retries must learn that the client is closed")
+	})
+}
+
+// outageAtIncrBy is a hook that begins an outage during INCRBY, and loses its reply.
+type outageAtIncrBy struct{ rdb *memredis.Client }
+
+func (outageAtIncrBy) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (outageAtIncrBy) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (h outageAtIncrBy) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		err := next(ctx, cmd)
+		if cmd.Name() != "incrby" {
+			return err
+		}
+		h.rdb.SetDown(true)
+		return io.EOF
+	}
 }
 
 // BenchmarkAllow alternates between the servers, so that load on the machine leaves the ratios intact.

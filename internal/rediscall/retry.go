@@ -62,7 +62,7 @@ func retry[T any](
 		case !transient && !unsent:
 			sent = true
 		}
-		if errors.Is(err, redis.ErrClosed) || has[simulatedError](err) || !retries.wait(ctx, err) {
+		if errors.Is(err, redis.ErrClosed) || IsSimulated(err) || !retries.wait(ctx, err) {
 			return none, err
 		}
 		cause = err

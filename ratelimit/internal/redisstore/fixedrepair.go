@@ -65,5 +65,8 @@ func (f *fixedWindow) repair(c fixedCounter) {
 		if err == nil || rediscall.IsPermanent(err) || errors.Is(err, redis.ErrClosed) {
 			return
 		}
+		if rediscall.IsSimulated(err) { // A goroutine that is still asleep would crash a user's synctest bubble.
+			return
+		}
 	}
 }
