@@ -15,8 +15,9 @@ func (l *Limiter) decideOrBlock(ctx context.Context, req meter.Request) (meter.D
 	}
 	l.local.NoteBlock(req.Key, left)
 	if left > 0 {
-		d, err := l.algorithm.Decide(ctx, req.OrPeek().AsPeek()) // the limit may deny for even longer
-		if err != nil {                                          // the block is reason enough to deny
+		// The limit may deny for even longer. If asking fails, the block is reason enough to deny.
+		d, err := l.algorithm.Decide(ctx, req.OrPeek().AsPeek())
+		if err != nil {
 			d = l.blindDecision(req, 0)
 		}
 		return d.Blocked(left), nil
