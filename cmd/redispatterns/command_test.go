@@ -32,7 +32,7 @@ func storeEverywhere(t *testing.T, c redis.UniversalClient, name string) [][]str
 	calls := [][]string{
 		{"usage"}, {"sessions", "list", name, "-data"}, {"sessions", "end", name}, {"limits", "show", "api", name},
 		{"limits", "reset", "api", name}, {"locks", "list"}, {"locks", "show", name}, {"locks", "release", name},
-		{"limits", "list"}, {"limits", "find", name},
+		{"limits", "list"},
 		{"boards", "list"}, {"boards", "top", name}, {"boards", "remove", name, name},
 	}
 	require.Len(t, calls, len(commands))
@@ -85,7 +85,7 @@ func TestMissingThings(t *testing.T) {
 	for _, name := range []string{"user42", "user42*", "*", "x\x1b\nforged"} {
 		for _, line := range []string{
 			"sessions list", "sessions end", "sessions end -apply", "limits show api", "limits reset -apply api", "locks show",
-			"limits find", "limits reset -all -apply",
+			"limits reset -all -apply",
 			"locks release -apply", "boards top", "boards remove -apply user420",
 		} {
 			got := o.expect(exitNotFound, line, name)

@@ -15,9 +15,9 @@ import (
 type request struct {
 	args []string
 
-	url, prefix, namespace, rule, window            string
-	json, apply, all, everyStore, data, lowestFirst bool
-	n                                               int
+	url, prefix, namespace, rule, window string
+	json, apply, all, data, lowestFirst  bool
+	n                                    int
 
 	given map[string]bool // text flags that were on the command line
 }
@@ -45,7 +45,6 @@ func allFlags(r *request) *flag.FlagSet {
 	f.BoolVar(&r.json, "json", false, "print one JSON document instead of a table")
 	f.BoolVar(&r.apply, "apply", false, "make the change instead of printing what it would be")
 	f.BoolVar(&r.all, "all", false, "") // Each command explains its own.
-	f.BoolVar(&r.everyStore, "every-store", false, "with -all: include every Store, or with -prefix those whose prefixes begin with it")
 	f.BoolVar(&r.data, "data", false, "also print the values that the application has stored")
 	f.BoolVar(&r.lowestFirst, "lowest-first", false, "rank the lowest score first")
 	f.IntVar(&r.n, "n", defaultRows, "print `N` rows")
@@ -102,8 +101,6 @@ func (c command) parse(args []string) (request, error) {
 		return r, errors.New("-prefix is the whole prefix, so it excludes -namespace")
 	case r.all && r.given["rule"]:
 		return r, errors.New("-all resets all rules, so it excludes -rule")
-	case r.everyStore && !r.all:
-		return r, errors.New("-every-store needs -all")
 	case r.n < 1:
 		return r, errors.New("-n must be at least 1")
 	case r.url == "":

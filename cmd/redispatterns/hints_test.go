@@ -21,7 +21,7 @@ func TestEmptyResultsSayWhereElseToLook(t *testing.T) {
 	_, c, o := ownServer(t)
 	storeEverywhere(t, c, "x")
 	for line, prefix := range map[string]string{
-		"sessions end -all": "session", "sessions list x": "session", "limits show x": "ratelimit:api", "limits find y": "ratelimit:api",
+		"sessions end -all": "session", "sessions list x": "session", "limits show x": "ratelimit:api",
 		"locks list": "lock", "locks show x": "lock", "boards list": "ranking", "boards top x": "ranking", "boards remove x x": "ranking",
 	} {
 		got := call(t.Context(), words(line+" -url "+o.url+" -prefix "+prefix)...)
@@ -56,12 +56,12 @@ func TestEndAllNamesOtherStoresButNoSecret(t *testing.T) {
 	require.NoError(t, c.ACLSetUser(t.Context(), "narrow", "on", ">x", "+@all", "~session:*").Err())
 	narrow := operator{t, "redis://narrow:x@" + o.url}
 	require.Contains(t, narrow.text("sessions end -all"), "The ACL hides other keys")
-	require.Contains(t, narrow.expect(exitFailure, "sessions end -all -every-store").stderr, "NOPERM")
 	narrow.expect(exitFailure, "sessions end -all -prefix {admin}:")
-	require.Contains(t, narrow.text("sessions end -all -every-store -prefix session: -apply"), "Ended 3 sessions")
-	requireLoggedIn(t, true, stores["{admin}:"], sessions["{admin}:"])
 
-	require.Equal(t, "STORE\n{admin}:\n\nEnded 1 session in every Store.\n", o.text("sessions end -all -every-store -apply"))
+	for prefix := range stores {
+		require.Contains(t, o.text("sessions end -all -apply -prefix", prefix), "Ended ")
+	}
+	require.JSONEq(t, `{"sessions": 0, "applied": false}`, o.text("sessions end -all -json"))
 	for prefix, store := range stores {
 		requireLoggedIn(t, false, store, sessions[prefix])
 	}

@@ -38,9 +38,6 @@ Hint: other limiters need -namespace "shop:".
 		o.text("limits list -namespace shop: -json"))
 	require.Contains(t, o.text("limits list -namespace shop"), `try -namespace "shop:"`)
 	require.Regexp(t, `\n1 +0 +mine:\n$`, o.text("limits list -prefix mine:"))
-	found := o.text("limits find a")
-	require.Regexp(t, `(?s)-prefix "ratelimit:" has.*"api" has.*is blocked.*"api2" has.*-namespace "shop:"`, found)
-	require.NotContains(t, found, "hunter2")
 
 	require.Contains(t, o.text("limits reset api -all"), "Would reset 2 keys and 2 blocks")
 	require.Contains(t, o.expect(exitFailure, "limits reset -prefix ratelimit:api -all -apply").stderr, "must end in a colon")
@@ -68,9 +65,8 @@ func TestLimitsOfAnAddress(t *testing.T) {
 		for _, line := range []string{"limits show api", "limits reset -apply api"} {
 			require.Contains(t, o.expect(exitNotFound, line, address).stderr, "counts this address as "+key+";")
 		}
-		require.Contains(t, o.text("limits find", address), `The limiter "api" has the key "`+key+`"`)
 		o.text("limits reset -apply api", key)
-		o.expect(exitNotFound, "limits find", address)
+		o.expect(exitNotFound, "limits show api", key)
 	}
 }
 

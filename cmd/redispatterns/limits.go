@@ -68,42 +68,6 @@ func namespaceHints(namespaces inspect.PrefixList) (hints []string) {
 	return hints
 }
 
-var limitsFind = command{
-	name: "limits find", args: []string{"KEY"},
-	summary: "search all limiters for a key or an IP address",
-	details: `Explains what every limiter has counted for KEY, and any block. For an IP address
-it also looks up the key that ClientIP uses, such as the /64 network of an IPv6
-address. Pass the NAME and KEY that it prints to limits reset.`,
-	example: "2001:db8:1:2::abcd",
-	flags:   []string{"namespace"},
-	prefix:  scopePrefix,
-	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-		scope, keys := inspect.LimiterScope{Namespace: r.namespace, Prefix: r.prefix}, []string{r.args[0]}
-		if counted, ok := clientIPKey(r.args[0]); ok {
-			keys = append(keys, counted)
-		}
-		search, err := in.FindLimits(ctx, scope, keys...)
-		hints := namespaceHints(search.OtherNamespaces)
-		if err == nil && len(search.Limits) == 0 {
-			hints = append(hints, "a limiter with Options.Namespace or Options.Prefix needs -namespace or -prefix")
-			err = fmt.Errorf("counts or a block for %q under %q: %w; %s", keys, scope.Root(), inspect.ErrNotFound, strings.Join(hints, "; "))
-		}
-		return report{json: search, text: func(p *page) {
-			for _, found := range search.Limits {
-				if found.Name == "" {
-					p.say("The limiter with -prefix %q has the key %q:", found.Prefix, found.Key)
-				} else {
-					p.say("The limiter %q has the key %q:", found.Name, found.Key)
-				}
-				printLimit(p, found.Limit)
-			}
-			for _, hint := range hints {
-				p.say("Hint: %s.", hint)
-			}
-		}}, err
-	},
-}
-
 var limitsShow = command{
 	name: "limits show", args: []string{"NAME", "KEY"},
 	summary: "explain the counts and the block of a key",
@@ -198,7 +162,7 @@ func withKeyHint(err error, key string) error {
 	if counted, ok := clientIPKey(key); ok {
 		err = fmt.Errorf("%w; ClientIP counts this address as %s", err, counted)
 	}
-	return fmt.Errorf("%w; limits find KEY searches all limiters", err)
+	return fmt.Errorf("%w; limits list names the limiters that have keys", err)
 }
 
 // limiterPrefixOf returns the prefix of the limiter that a request names.

@@ -35,7 +35,7 @@ const (
 var commands = []command{
 	usageCommand,
 	sessionsList, sessionsEnd,
-	limitsList, limitsFind, limitsShow, limitsReset,
+	limitsList, limitsShow, limitsReset,
 	locksList, locksShow, locksRelease,
 	boardsList, boardsTop, boardsRemove,
 }

@@ -54,11 +54,10 @@ var sessionsEnd = command{
 record even if it finds no session.
 
 With -all instead of USER, it ends every session of the Store with exactly this
-prefix, and names the Stores that remain. Add -every-store to end those too,
-including the Stores of other applications in the same database. To confirm,
-repeat the command without -apply: it counts the sessions that exist.`,
+prefix, and names the Stores that remain. To confirm, repeat the command without
+-apply: it counts the sessions that exist.`,
 	example: "42 -apply",
-	flags:   []string{"all", "every-store", "apply"},
+	flags:   []string{"all", "apply"},
 	all:     "end every session of one Store; stands in for USER",
 	prefix:  optionsPrefix(sessionfmt.DefaultPrefix),
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
@@ -121,33 +120,15 @@ func (o otherStores) print(p *page) {
 }
 
 func endEverybody(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-	end, prefix, scope := in.EndAllSessions, r.prefix, fmt.Sprintf("with the prefix %q", r.prefix)
-	switch {
-	case r.everyStore && r.given["prefix"]:
-		end, scope = in.EndEveryStore, fmt.Sprintf("in every Store under %q", r.prefix)
-	case r.everyStore:
-		end, prefix, scope = in.EndEveryStore, "", "in every Store"
-	}
-	logout, err := end(ctx, prefix, r.apply)
+	logout, err := in.EndAllSessions(ctx, r.prefix, r.apply)
 	if err != nil && r.apply {
 		err = fmt.Errorf("after ending %s: %w", count(logout.Sessions, "session"), err)
 	}
-	return report{json: logout, needsHints: logout.Sessions == 0 || r.everyStore, text: func(p *page) {
-		rows := [][]string{{"STORE"}}
-		for _, store := range logout.Stores {
-			rows = append(rows, []string{store})
-		}
-		if logout.Stores.IsFull() {
-			rows = append(rows, []string{"..."})
-		}
-		p.table(rows)
-		p.outcome(logout.Applied, "Ended", "end", "%s %s", count(logout.Sessions, "session"), scope)
+	return report{json: logout, needsHints: logout.Sessions == 0, text: func(p *page) {
+		p.outcome(logout.Applied, "Ended", "end", "%s with the prefix %q", count(logout.Sessions, "session"), r.prefix)
 		const remains = "The sessions of another Store remain: repeat this with -prefix %q."
 		p.sayEach(logout.Spared, remains)
 		p.sayEach(logout.Elsewhere, remains)
-		if len(logout.Spared)+len(logout.Elsewhere) > 0 {
-			p.say("To end the sessions of all Stores at once, use -all -every-store without -prefix.")
-		}
 		if logout.Unreadable {
 			p.say("The ACL hides other keys that are named like sessions. Another Store may remain: grant its keys, and pass its -prefix.")
 		}

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -13,11 +12,10 @@ import (
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 )
 
-// An EverybodyLogout is the result of EndAllSessions and EndEveryStore.
+// An EverybodyLogout is the result of EndAllSessions.
 type EverybodyLogout struct {
-	Sessions int        `json:"sessions"` // number of sessions that were ended, or would be
-	Applied  bool       `json:"applied"`
-	Stores   PrefixList `json:"stores,omitempty"` // prefixes of those sessions; set only by EndEveryStore
+	Sessions int  `json:"sessions"` // number of sessions that were ended, or would be
+	Applied  bool `json:"applied"`
 
 	// The Stores whose sessions remain.
 	Spared     PrefixList `json:"spared,omitempty"`     // prefixes that begin with the given one
@@ -34,23 +32,13 @@ func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bo
 	return (&massLogout{in: in, prefix: prefix, apply: apply}).run(ctx)
 }
 
-// EndEveryStore is like EndAllSessions for every Store whose prefix begins with the given one, which may be
-// empty.
-func (in *Inspector) EndEveryStore(ctx context.Context, prefix string, apply bool) (EverybodyLogout, error) {
-	result, err := (&massLogout{in: in, prefix: prefix, everyStore: true, apply: apply}).run(ctx)
-	if err == nil && result.Unreadable && prefix == "" {
-		err = errors.New("the ACL hides other keys that are named like sessions (NOPERM); grant them, or narrow the command with -prefix")
-	}
-	return result, err
-}
-
-// A massLogout is one call of EndAllSessions or EndEveryStore.
+// A massLogout is one call of EndAllSessions.
 type massLogout struct {
-	in                *Inspector
-	prefix            string
-	everyStore, apply bool
-	isLater           func(created time.Time) bool
-	result            EverybodyLogout
+	in      *Inspector
+	prefix  string
+	apply   bool
+	isLater func(created time.Time) bool
+	result  EverybodyLogout
 }
 
 // anySessionKey is a glob pattern for the sessions of all Stores.
@@ -97,7 +85,7 @@ func (m *massLogout) sparedList(store string) *PrefixList {
 	switch {
 	case !strings.HasPrefix(store, m.prefix):
 		return &m.result.Elsewhere
-	case store != m.prefix && !m.everyStore:
+	case store != m.prefix:
 		return &m.result.Spared
 	}
 	return nil
@@ -126,7 +114,7 @@ func (m *massLogout) earlierSessions(ctx context.Context, keys []string) ([]stri
 		spared := m.sparedList(store)
 		fields, err := cmds[i].(*redis.SliceCmd).Result()
 		switch {
-		case isDenied(err) && (spared != nil || m.prefix == ""): // The operator has not named this Store.
+		case isDenied(err) && spared != nil: // The operator has not named this Store.
 			m.result.Unreadable = true
 		case isFailure(err):
 			return nil, err
@@ -135,9 +123,6 @@ func (m *massLogout) earlierSessions(ctx context.Context, keys []string) ([]stri
 			spared.add(store)
 		case !m.isLater(createdAt(fields[2])):
 			found = append(found, key)
-			if m.everyStore {
-				m.result.Stores.add(store)
-			}
 		}
 	}
 	return found, nil
