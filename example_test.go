@@ -92,11 +92,11 @@ func ExampleCheck() {
 	}
 	// Output:
 	// maxmemory-policy is unknown: the server does not reveal it
-	//   fix: confirm in the server's settings that maxmemory-policy is noeviction, or allow CONFIG GET
+	//   fix: confirm in the server's settings that maxmemory-policy is noeviction, or allow CONFIG GET with +config|get in the ACL
 	// appendonly is unknown: the server does not reveal it
-	//   fix: confirm in the server's settings that appendonly is yes, or allow CONFIG GET; turn it on only while the server is running, because a restart that turns it on loses all data
+	//   fix: confirm in the server's settings that appendonly is yes, or allow CONFIG GET with +config|get in the ACL; turn it on only while the server is running, because a restart that turns it on loses all data
 	// lazyfree-lazy-expire is unknown: the server does not reveal it
-	//   fix: confirm in the server's settings that lazyfree-lazy-expire is yes, or allow CONFIG GET
+	//   fix: confirm in the server's settings that lazyfree-lazy-expire is yes, or allow CONFIG GET with +config|get in the ACL
 }
 
 // Concurrent calls share round trips. The calls themselves stay as they are.
