@@ -19,7 +19,7 @@ import (
 type rejection struct {
 	is           func(error) bool // matches the error
 	reads, frees bool             // these operations succeed meanwhile
-	retry        bool             // afterwards, an operation may need several attempts
+	retry        bool             // afterward, an operation may need several attempts
 }
 
 // operations are those of a package: reads, writes, and writes that free memory.
@@ -166,7 +166,7 @@ var loading = fault{
 	},
 	cells: map[string]cell{
 		"session": {
-			text:  "Calls return the LOADING error. Afterwards, users are still logged in.",
+			text:  "Calls return the LOADING error. Afterward, users are still logged in.",
 			check: notLoaded.sessions,
 		},
 		"ratelimit": {

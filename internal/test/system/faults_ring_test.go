@@ -23,7 +23,7 @@ var ringPause = fault{
 	cells: map[string]cell{
 		"session": {
 			loss: "logins, logouts",
-			text: "`Load` returns `ErrNotFound`. A session that is ended meanwhile is valid again afterwards.",
+			text: "`Load` returns `ErrNotFound`. A session that is ended meanwhile is valid again afterward.",
 			check: func(c *check) {
 				s := c.store()
 				sess := c.login(s)
@@ -51,7 +51,7 @@ var ringPause = fault{
 		},
 		"ranking": {
 			loss: "scores meanwhile",
-			text: "Boards seem empty. Scores that are written meanwhile are gone afterwards.",
+			text: "Boards seem empty. Scores that are written meanwhile are gone afterward.",
 			check: func(c *check) {
 				boards := c.boards()
 				c.strike()

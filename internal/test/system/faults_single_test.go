@@ -68,7 +68,7 @@ var restart = fault{
 	cells: map[string]cell{
 		"session": {
 			loss: "all sessions",
-			text: "Calls return the network error, and `Require` responds with 503. Afterwards, all users have to log in again.",
+			text: "Calls return the network error, and `Require` responds with 503. Afterward, all users have to log in again.",
 			check: func(c *check) {
 				s := c.store()
 				sess, others := c.login(s), c.sessionReads(s, c.login(s)).and(c.sessionStores(s)).and(c.sessionEnds(s))
@@ -85,7 +85,7 @@ var restart = fault{
 		},
 		"ratelimit": {
 			loss: "all counts",
-			text: "`OnFailure` decides. Afterwards, every key can use its whole limit again.",
+			text: "`OnFailure` decides. Afterward, every key can use its whole limit again.",
 			check: func(c *check) {
 				limiters := c.limiters(perDecade(5), ratelimit.FailWithError)
 				open, closed := c.limiters(perDecade(5), ratelimit.FailOpen), c.limiters(perDecade(5), ratelimit.FailClosed)
@@ -101,7 +101,7 @@ var restart = fault{
 		},
 		"ranking": {
 			loss: "all boards",
-			text: "Calls return the network error. Afterwards, every board is empty.",
+			text: "Calls return the network error. Afterward, every board is empty.",
 			check: func(c *check) {
 				boards := c.boards()
 				c.strike()
@@ -119,7 +119,7 @@ var restart = fault{
 		},
 		"lock": {
 			loss: "all locks",
-			text: "Calls return the network error. Afterwards, another process can acquire a lock before its holder notices the loss.",
+			text: "Calls return the network error. Afterward, another process can acquire a lock before its holder notices the loss.",
 			check: func(c *check) {
 				l := c.locker(nil)
 				held, long, others := c.hold(l, c.name()), c.holdLong(), c.acquisitions(l).and(c.lockReads(l))
