@@ -127,6 +127,26 @@ func TestStallLeavesNoCounterBehind(t *testing.T) {
 	}
 }
 
+// Redis begins to refuse writes between the INCRBY that creates a counter and the PEXPIRE that follows.
+func TestFailedSnapshotLeavesNoCounterBehind(t *testing.T) {
+	t.Parallel()
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		c := client(t, s)
+		l, key := busyWindow(t, c, nil)
+		require.NoError(t, c.Del(ctx, key).Err())
+		c.AddHook(redistest.AroundCommand(func(cmd redis.Cmder, send func() error) error {
+			err := send()
+			if cmd.Name() == "incrby" {
+				s.Mini.SetError("MISCONF Redis is configured to save RDB snapshots, but it is currently unable to persist to disk")
+				time.AfterFunc(2*time.Second, func() { s.Mini.SetError("") })
+			}
+			return err
+		}))
+		require.True(t, take(t, l, "u", 1).Allowed)
+		requireAllKeysExpire(t, c)
+	})
+}
+
 // Another process resets a busy key, so the next INCRBY creates its counter.
 func TestResetLeavesNoCounterBehind(t *testing.T) {
 	t.Parallel()

@@ -62,6 +62,9 @@ func (f *fixedWindow) repair(c fixedCounter) {
 			continue
 		}
 		_, err := fixedRepairScript.run(context.Background(), f.client, idempotent, keys, args)
+		if redis.HasErrorPrefix(err, "MISCONF ") { // Redis accepts writes again once a snapshot succeeds.
+			continue
+		}
 		if err == nil || rediscall.IsPermanent(err) || errors.Is(err, redis.ErrClosed) {
 			return
 		}
