@@ -15,15 +15,16 @@ import (
 
 // A command shows or changes stored data through package inspect. To add one, list it in commands.
 type command struct {
-	name    string   // one or two words, such as "sessions list"
-	args    []string // names of the arguments
-	summary string
-	details string
-	example string   // example arguments, without the name
-	flags   []string // flags besides -url, -json and -prefix
-	prefix  prefixFlag
-	all     string // usage of -all, which stands in for the last argument
-	run     func(context.Context, *inspect.Inspector, request) (report, error)
+	name           string   // one or two words, such as "sessions list"
+	args           []string // names of the arguments
+	summary        string
+	details        string
+	example        string   // example arguments, without the name
+	flags          []string // flags besides -url, -json and -prefix
+	prefix         prefixFlag
+	all            string // usage of -all, which stands in for the last argument
+	acceptsAddress bool   // whether an IP address alone may stand in for the arguments
+	run            func(context.Context, *inspect.Inspector, request) (report, error)
 }
 
 // A prefixFlag says what -prefix means for a command.

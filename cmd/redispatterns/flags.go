@@ -13,7 +13,8 @@ import (
 
 // A request is a parsed command line.
 type request struct {
-	args []string
+	args        []string
+	addressOnly bool // whether args is just an IP address; see command.acceptsAddress
 
 	url, prefix, namespace, rule, window string
 	json, apply, all, data, lowestFirst  bool
@@ -82,6 +83,12 @@ func (c command) parse(args []string) (request, error) {
 	names, replaced, with := c.args, []string{}, ""
 	if r.given["prefix"] && c.prefix.replacesName {
 		names, replaced = names[1:], append(replaced, names[0])
+	}
+	if c.acceptsAddress && len(r.args) == 1 && !r.given["prefix"] {
+		_, r.addressOnly = clientIPKey(r.args[0])
+	}
+	if r.addressOnly {
+		names = names[1:]
 	}
 	if r.all {
 		last := len(names) - 1

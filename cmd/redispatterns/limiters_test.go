@@ -57,6 +57,8 @@ func TestLimitsOfAnAddress(t *testing.T) {
 	t.Parallel()
 	c, o := restricted(t)
 	l := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewSlidingWindow(c, "api", ratelimit.PerHour(1), &ratelimit.Options{Timeout: patient}))
+	other := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewTokenBucket(c, "search", ratelimit.PerHour(1), &ratelimit.Options{Timeout: patient}))
+	o.expect(exitFailure, "limits show api") // Only an address may stand alone.
 	for address, key := range map[string]string{
 		"2001:db8:1:2::abcd": "2001:db8:1:2::/64", "[2001:db8:1:3::1]:443": "2001:db8:1:3::/64",
 		"::ffff:192.0.2.1": "192.0.2.1", "192.0.2.2:5050": "192.0.2.2", "64:ff9b::192.0.2.3": "192.0.2.3",
@@ -65,8 +67,13 @@ func TestLimitsOfAnAddress(t *testing.T) {
 		for _, line := range []string{"limits show api", "limits reset -apply api"} {
 			require.Contains(t, o.expect(exitNotFound, line, address).stderr, "counts this address as "+key+";")
 		}
-		o.text("limits reset -apply api", key)
-		o.expect(exitNotFound, "limits show api", key)
+		exhaust(t, other, key, 1)
+		found := o.text("limits show", address)
+		for _, name := range []string{"api", "search"} {
+			require.Contains(t, found, `The limiter "`+name+`" has the key "`+key+`"`)
+			o.text("limits reset -apply", name, key)
+		}
+		o.expect(exitNotFound, "limits show", address)
 	}
 }
 

@@ -72,11 +72,18 @@ var limitsShow = command{
 	name: "limits show", args: []string{"NAME", "KEY"},
 	summary: "explain the counts and the block of a key",
 	details: `Explains what the limiter NAME has counted for KEY, and any block. Redis does not
-know the limit, except that of a token bucket.`,
-	example: "api user42",
-	flags:   []string{"namespace"},
-	prefix:  limiterPrefix,
+know the limit, except that of a token bucket.
+
+Given only an IP address, it searches all limiters, also for the key under which
+ClientIP counts that address. Pass the NAME and KEY that it prints to limits reset.`,
+	acceptsAddress: true,
+	example:        "api user42",
+	flags:          []string{"namespace"},
+	prefix:         limiterPrefix,
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		if r.addressOnly {
+			return showAddress(ctx, in, r)
+		}
 		prefix, err := limiterPrefixOf(r)
 		if err != nil {
 			return report{}, err
@@ -85,6 +92,33 @@ know the limit, except that of a token bucket.`,
 		limit, err := in.Limit(ctx, prefix, key)
 		return report{json: limit, text: func(p *page) { printLimit(p, limit) }}, withKeyHint(err, key)
 	},
+}
+
+// showAddress searches all limiters for an IP address, and for the key under which ClientIP counts it.
+func showAddress(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+	scope, keys := inspect.LimiterScope{Namespace: r.namespace}, []string{r.args[0]}
+	if counted, _ := clientIPKey(r.args[0]); counted != r.args[0] {
+		keys = append(keys, counted)
+	}
+	search, err := in.FindLimits(ctx, scope, keys...)
+	hints := namespaceHints(search.OtherNamespaces)
+	if err == nil && len(search.Limits) == 0 {
+		hints = append(hints, "a limiter with Options.Namespace or Options.Prefix needs -namespace or -prefix")
+		err = fmt.Errorf("counts or a block for %q under %q: %w; %s", keys, scope.Root(), inspect.ErrNotFound, strings.Join(hints, "; "))
+	}
+	return report{json: search, text: func(p *page) {
+		for _, found := range search.Limits {
+			if found.Name == "" {
+				p.say("The limiter with -prefix %q has the key %q:", found.Prefix, found.Key)
+			} else {
+				p.say("The limiter %q has the key %q:", found.Name, found.Key)
+			}
+			printLimit(p, found.Limit)
+		}
+		for _, hint := range hints {
+			p.say("Hint: %s.", hint)
+		}
+	}}, err
 }
 
 var limitsReset = command{
@@ -145,13 +179,12 @@ func resetLimiter(ctx context.Context, in *inspect.Inspector, r request, prefix 
 	}}, err
 }
 
-// clientIPKey returns the key under which ClientIP counts an address. It reports false if that is the text itself,
-// or if the text is not an address.
-func clientIPKey(text string) (key string, ok bool) {
+// clientIPKey returns the key under which ClientIP counts an address, and whether the text is an address.
+func clientIPKey(text string) (key string, isAddress bool) {
 	key, err := ratelimit.ClientIP()(&http.Request{RemoteAddr: text})
 	address, _, _ := strings.Cut(key, "/")
 	_, notAddress := netip.ParseAddr(address)
-	return key, err == nil && notAddress == nil && key != text
+	return key, err == nil && notAddress == nil
 }
 
 // withKeyHint adds to a "not found" error where else the key may be counted.
@@ -159,7 +192,7 @@ func withKeyHint(err error, key string) error {
 	if !errors.Is(err, inspect.ErrNotFound) {
 		return err
 	}
-	if counted, ok := clientIPKey(key); ok {
+	if counted, isAddress := clientIPKey(key); isAddress && counted != key {
 		err = fmt.Errorf("%w; ClientIP counts this address as %s", err, counted)
 	}
 	return fmt.Errorf("%w; limits list names the limiters that have keys", err)

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -178,4 +179,78 @@ func (s *namespaceSearch) consider(ctx context.Context, key string) error {
 		return nil
 	}
 	return err
+}
+
+// A FoundLimit is what one limiter has stored for a key.
+type FoundLimit struct {
+	LimiterName
+	Limit
+}
+
+// A LimitSearch is the result of FindLimits.
+type LimitSearch struct {
+	Limits          []FoundLimit `json:"limits"`
+	OtherNamespaces PrefixList   `json:"other_namespaces,omitempty"` // namespaces that may count the key too
+}
+
+// FindLimits returns the counts and blocks that any limiter of a scope has for any of the keys.
+// The keys are IP addresses or networks, which every limiter stores under the same name.
+func (in *Inspector) FindLimits(ctx context.Context, scope LimiterScope, keys ...string) (LimitSearch, error) {
+	search := LimitSearch{Limits: []FoundLimit{}}
+	for _, key := range keys {
+		if err := in.findLimits(ctx, scope, key, &search); err != nil {
+			return search, err
+		}
+	}
+	return search, nil
+}
+
+func (in *Inspector) findLimits(ctx context.Context, scope LimiterScope, key string, search *LimitSearch) error {
+	// A key with a colon can pass for a limiter's name, so the limiter without a name reads every match.
+	unnamed, err := in.newLimitReader(ctx, scope.Root(), key)
+	if err != nil {
+		return err
+	}
+	readers := map[LimiterName]*limitReader{{Prefix: scope.Root()}: unnamed}
+	namespaces := namespaceSearch{in: in, found: &search.OtherNamespaces}
+	read := func(redisKey string) error {
+		if !strings.HasPrefix(redisKey, scope.Root()) {
+			return namespaces.consider(ctx, redisKey)
+		}
+		limiter := scope.limiterOf(redisKey)
+		if readers[limiter] == nil {
+			if len(readers) > maxLimiters {
+				return errTooManyLimiters
+			}
+			readers[limiter] = unnamed.withPrefix(limiter.Prefix)
+		}
+		if _, err := unnamed.read(ctx, redisKey); err != nil {
+			return err
+		}
+		_, err := readers[limiter].read(ctx, redisKey)
+		return err
+	}
+	pattern := "*" + limitRoot + "*" + keyscan.Escape(unnamed.stored) + "*"
+	err = in.scan(ctx, pattern, func(keys []string) error {
+		for _, redisKey := range keys {
+			if err := read(redisKey); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(readers), compareLimiters) {
+		limit, err := readers[name].finish(ctx)
+		if errors.Is(err, ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		search.Limits = append(search.Limits, FoundLimit{name, limit})
+	}
+	return nil
 }

@@ -43,6 +43,14 @@ func (in *Inspector) newLimitReader(ctx context.Context, prefix, key string) (*l
 	return r, err
 }
 
+// withPrefix returns an empty reader of the same key in another limiter.
+func (r *limitReader) withPrefix(prefix string) *limitReader {
+	return &limitReader{
+		Limit: Limit{Key: r.Key, Now: r.Now, States: []LimitState{}}, client: r.client, clock: r.clock,
+		prefix: prefix, stored: limitfmt.StoredKey(prefix, r.Key), seen: map[string]bool{},
+	}
+}
+
 func (r *limitReader) now(ctx context.Context) (time.Time, error) {
 	now, err := r.clock.Now(ctx, r.mainKey())
 	return now.UTC().Truncate(time.Microsecond), err
