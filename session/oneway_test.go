@@ -92,19 +92,8 @@ func TestOneWayTypesThatLoseData(t *testing.T) {
 		"in a map":            refusal(t, c, inJSON(map[string]apiAccount{"a": account})),
 		"under a time":        refusal(t, c, inJSON(map[time.Time]apiAccount{now: account})),
 		"inside another":      refusal(t, c, inJSON(rewritten[[]apiAccount]{[]apiAccount{account}, []apiAccount{account}})),
-		"masked string":       refusal(t, c, inJSON(rewritten[string]{"confidential", "conf****"})),
-		"cents as dollars":    refusal(t, c, inJSON(rewritten[int]{1900, 19})),
-		"ratio as percent":    refusal(t, c, inJSON(rewritten[float64]{0.5, 50})),
-		"whole float":         refusal(t, c, inJSON(rewritten[float64]{2, 1})),
 		"float to zero":       refusal(t, c, inJSON(rewritten[float64]{0.004, 0})),
-		"false to true":       refusal(t, c, inJSON(rewritten[bool]{false, true})),
-		"added entry":         refusal(t, c, inJSON(rewritten[map[string]int]{nil, map[string]int{"a": 1}})),
-		"other address":       refusal(t, c, inJSON(rewritten[netip.Addr]{netip.MustParseAddr("192.0.2.7"), "192.0.2.0"})),
-		"other time":          refusal(t, c, inJSON(rewritten[time.Time]{now, now.Add(time.Hour)})),
-		"MarshalText alone":   refusal(t, c, inJSON(maskedText("confidential"))),
-		"map key":             refusal(t, c, inJSON(map[shiftedKey]bool{1: true})),
 		"slice type":          refusal(t, c, inJSON(firstOnly{"a", "b"})),
-		"unexported field":    refusal(t, c, inJSON(withPrivate{Name: "tanaka", tenant: 7})),
 		"inherited Unmarshal": refusal(t, c, inJSON(stampedNote{now, "confidential"})),
 	} {
 		require.ErrorContains(t, err, "an UnmarshalJSON too", name)
@@ -112,6 +101,22 @@ func TestOneWayTypesThatLoseData(t *testing.T) {
 	}
 	require.ErrorContains(t, refusal(t, c, inJSON(account)), "apiAccount.TenantID")
 	require.Zero(t, c.DBSize(ctx).Val())
+}
+
+func TestOneWayTypesMayChangeValues(t *testing.T) {
+	t.Parallel()
+	c, now := redistest.Mini(t).Client(t), time.Now()
+	roundTrip(t, c, inJSON(rewritten[string]{"confidential", "conf****"}))
+	roundTrip(t, c, inJSON(rewritten[int]{1900, 19}))
+	roundTrip(t, c, inJSON(rewritten[float64]{0.5, 50}))
+	roundTrip(t, c, inJSON(rewritten[float64]{2, 1}))
+	roundTrip(t, c, inJSON(rewritten[bool]{false, true}))
+	roundTrip(t, c, inJSON(rewritten[map[string]int]{nil, map[string]int{"a": 1}}))
+	roundTrip(t, c, inJSON(rewritten[netip.Addr]{netip.MustParseAddr("192.0.2.7"), "192.0.2.0"}))
+	roundTrip(t, c, inJSON(rewritten[time.Time]{now, now.Add(time.Hour)}))
+	roundTrip(t, c, inJSON(maskedText("confidential")))
+	roundTrip(t, c, inJSON(map[shiftedKey]bool{1: true}))
+	roundTrip(t, c, inJSON(withPrivate{Name: "tanaka", tenant: 7}))
 }
 
 func TestOneWayTypesThatComeBack(t *testing.T) {
