@@ -48,7 +48,7 @@ func (l *Lease) withLoss(workErr, lossErr error) error {
 	switch {
 	case isNamed && named.name == l.Name() && errors.Is(named, ErrLost): // from Extend or Fence, for example
 		return workErr
-	case !l.isZero() && errors.Is(workErr, l.impl.ended()): // from context.Cause
+	case !l.isZero() && errors.Is(workErr, ErrLost) && errors.Is(workErr, l.impl.ended()): // from context.Cause
 		return fmt.Errorf("lock: %q: %w", truncate(l.Name(), maxQuotedName), workErr)
 	}
 	// workErr is the first argument so that errors.As prefers it to the error of a failed renewal.

@@ -99,8 +99,9 @@ func (l *Lease) ID() string {
 // unclaimed after a call of Token, unless this process has an active [Lease.Context] for
 // it. If the process calls Release after that expiry, a Lost event follows.
 //
-// A Locker learns of a transfer by Pub/Sub. If it cannot subscribe, as with a Ring, any
-// removal of the lock after a call of Token counts as a transfer, even an eviction.
+// A Locker learns of a transfer by Pub/Sub. If it cannot subscribe, as with a Ring, it cannot
+// tell a transfer from an eviction. Then observers see Lost if the lease has an active
+// Context or Release finds the lock gone, and otherwise Released.
 func (l *Lease) Token() string {
 	if l.isZero() {
 		return ""

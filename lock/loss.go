@@ -47,9 +47,8 @@ func (a *acquisition) lose(how loss) {
 func (a *acquisition) lostAtRelease() {
 	a.mu.Lock()
 	a.phase, a.reason = phaseLost, a.explainLocked(lossMissing)
-	isTransfer := a.isTransferLocked(lossMissing)
 	a.mu.Unlock()
-	a.report(lossEvent(ErrLost, isTransfer))
+	a.report(Event{Kind: Lost, Err: ErrLost})
 }
 
 // lossEvent returns the event for a lease that has ended with ErrLost.
@@ -107,15 +106,15 @@ func (a *acquisition) isTransferLocked(how loss) bool {
 	if !a.isTransferableLocked() {
 		return false
 	}
+	isWatched := slices.ContainsFunc(a.contexts, func(c *leaseContext) bool { return c.Context.Err() == nil })
 	switch how {
 	case lossByToken:
 		return true
 	case lossMissing:
 		// Without a message this is an eviction or a failover, unless no message could arrive.
-		return a.mayMissTransfer
+		return a.mayMissTransfer && !isWatched
 	case lossExpired:
 		// A reservation that nobody claims is meant to expire, unless this process works under it.
-		isWatched := slices.ContainsFunc(a.contexts, func(c *leaseContext) bool { return c.Context.Err() == nil })
 		return a.spec.locker.opts.NoRenew && !isWatched
 	}
 	return false

@@ -33,11 +33,14 @@ func TestTransferIsNoLoss(t *testing.T) {
 					var seen events
 					locks := newLocker(t, lateSubscriber{s.Client(t)}, &lock.Options{NoRenew: noRenew, Observe: seen.observe})
 					lease := mustLock(t, locks.Mutex("x"))
-					held, token := lease.Context(ctx), lease.Token()
+					token := lease.Token()
 					redistest.Sleep(after)
+					if after > 0 { // only a message tells a transfer from a loss during work
+						lease.Context(ctx)
+					}
 					require.NoError(t, take(worker.Mutex("x"), token))
 					redistest.Sleep(time.Second)
-					require.ErrorIs(t, context.Cause(held), lock.ErrLost)
+					require.ErrorIs(t, context.Cause(lease.Context(ctx)), lock.ErrLost)
 					require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
 					redistest.Sleep(15 * time.Second)
 					require.Equal(t, []lock.EventKind{lock.Acquired, lock.Released}, kindsOf(&seen), "%s, %v, %v", name, noRenew, after)

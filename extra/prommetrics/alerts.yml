@@ -5,7 +5,8 @@
 #   busy    Calls fail all the time, and the failures are more than a trickle. "for" is longer than
 #           the window of 2 minutes, so one failover pages nobody.
 #   rare    Calls fail at most 7 minutes apart, and none succeeds. One failure stays in the window
-#           for 7 minutes, so it takes a series of them to keep the count at 8.
+#           for 7 minutes, so it takes a series of them to keep the count up. Sessions and locks need
+#           at least three, because a successful load or renewal has no event.
 #   hourly  Calls have failed in each of the last two hours, and none has succeeded in the last.
 groups:
   - name: redispatterns
@@ -19,7 +20,7 @@ groups:
             unless sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[2m]))
               < 0.1 * sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[2m]))
           ) or ( # rare
-            count_over_time((sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[7m])) > 0)[8m:1m]) >= 8
+            count_over_time((sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[7m])) > 0)[13m:1m]) >= 13
             unless sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[7m])) > 0
           )
         for: 3m
@@ -59,7 +60,7 @@ groups:
             unless sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m]))
               < 0.01 * sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[2m]))
           ) or ( # rare
-            count_over_time((sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[7m])) > 0)[8m:1m]) >= 8
+            count_over_time((sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[7m])) > 0)[13m:1m]) >= 13
             unless sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[7m])) > 0
           ) or ( # hourly
             sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h])) > 0

@@ -50,6 +50,17 @@ func busy(failing, from, until int) func(int) (int, int) {
 	}
 }
 
+// twoFailovers returns the calls of a leader that fails to renew its lease twice, five minutes apart.
+func twoFailovers(minute int) (succeeded, failed int) {
+	switch minute {
+	case 0:
+		return 1, 0
+	case 20, 25:
+		return 0, 1
+	}
+	return 0, 0
+}
+
 const (
 	sessionsAlert = "RedispatternsSessionsUnavailable"
 	limitsAlert   = "RedispatternsRateLimitsUnavailable"
@@ -68,7 +79,7 @@ var scenarios = []scenario{
 		sessionsAlert: {23, 49}, limitsAlert: {23, 49}, locksAlert: {23, 49}, upkeepAlert: {31, 53},
 	}},
 	{name: "a job every 5 minutes in an outage", minutes: 130, calls: every(5, 20, 100), firing: map[string]span{
-		sessionsAlert: {30, 99}, limitsAlert: {30, 99}, locksAlert: {30, 99}, upkeepAlert: {30, 100},
+		sessionsAlert: {35, 99}, limitsAlert: {30, 99}, locksAlert: {35, 99}, upkeepAlert: {30, 100},
 	}},
 	{name: "a job every 5 minutes that fails once", minutes: 90, calls: every(5, 20, 21)},
 	{name: "a job every 10 minutes in an outage", minutes: 150, calls: every(10, 20, 120), firing: map[string]span{
@@ -78,6 +89,7 @@ var scenarios = []scenario{
 		limitsAlert: {183, 299}, locksAlert: {183, 299},
 	}},
 	{name: "an hourly job that fails once", minutes: 260, calls: every(60, 120, 121)},
+	{name: "a leader in two failovers", minutes: 60, calls: twoFailovers, leads: true},
 	{name: "a leader with a failed renewal every hour", minutes: 260, calls: every(60, 1, 260), leads: true},
 }
 
