@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/redispatterns/redispatterns/ratelimit/internal/meter"
@@ -12,7 +13,7 @@ import (
 // If the next free slot is beyond meter.Horizon, the heads of all processes wait for the same slot, and
 // the first to ask for it gets it. Each head asks its askAhead before the slot, and every denial adds
 // askAheadStep to that. So the head that has lost most often asks first, and no process starves because
-// it is further from Redis.
+// it is further from Redis. After 19 denials askAhead can grow no more, and chance decides among such heads.
 const (
 	initialAskAhead = 50 * time.Second
 	askAheadStep    = 500 * time.Millisecond // more than the usual difference in latency between processes
@@ -47,7 +48,7 @@ func (w *waiter) planRetry(denied *attempt) time.Duration {
 		// whose limit was lowered.
 		return untilSlot
 	}
-	w.askAhead = min(w.askAhead+askAheadStep, maxAskAhead)
+	w.askAhead = min(w.askAhead+askAheadStep, maxAskAhead-rand.N(askAheadStep/2))
 	return untilSlot - w.askAhead
 }
 
