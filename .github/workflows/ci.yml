@@ -53,6 +53,8 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
+      # GitHub sets CI=true, with which a missing luacheck is a failure.
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends lua-check
       - name: Start the cluster
         run: |
           for port in 7001 7002 7003; do
@@ -81,7 +83,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version: stable
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server lua-check
       - run: go get github.com/redis/go-redis/v9@latest && go mod tidy
       - run: go vet ./...
       - run: go test ./...

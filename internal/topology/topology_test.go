@@ -16,6 +16,7 @@ import (
 
 func TestKindsOfClient(t *testing.T) {
 	t.Parallel()
+	redistest.Real(t).OnlyOurs(t) // a given cluster has any number of primaries
 	type kind struct {
 		single, cluster, ring, autoPipeliner bool
 		primaries                            int
