@@ -80,7 +80,7 @@ func explainFreeLock(ctx context.Context, in *inspect.Inspector, r request, err 
 	work, scanErr := in.RunningWork(ctx, r.prefix, r.args[0])
 	switch {
 	case scanErr != nil:
-		return fmt.Errorf("%w; the search for running work of a Once failed: %v", err, scanErr)
+		return fmt.Errorf("%w; locks list shows the running work of a Once, and the search for it here failed: %v", err, scanErr)
 	case len(work) == 0:
 		return fmt.Errorf("%w, so nobody holds it; locks list names the held locks, and another Options.Prefix needs -prefix", err)
 	}

@@ -108,6 +108,9 @@ func findOtherStores(ctx context.Context, in *inspect.Inspector, r request, comm
 		for _, prefix := range prefixes {
 			commandErr = fmt.Errorf("%w; the user has sessions under -prefix %q", commandErr, prefix)
 		}
+		if err != nil {
+			commandErr = fmt.Errorf("%w; the search for other Stores failed: %v", commandErr, err)
+		}
 	}
 	return others, commandErr
 }

@@ -42,9 +42,15 @@ const (
 
 	// maxListedPrefixes limits a PrefixList.
 	maxListedPrefixes = 20
+
+	// maxHintPages limits a scan that only adds a hint, because scripts repeat a command for thousands of names.
+	maxHintPages = 50
 )
 
-var errKeysLeft = fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
+var (
+	errKeysLeft    = fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
+	errTooManyKeys = fmt.Errorf("it stops after about %d keys", maxHintPages*keyscan.Count)
+)
 
 // An Inspector reads and changes the data in one Redis: a server, a Sentinel group or a Cluster.
 type Inspector struct {
@@ -52,6 +58,13 @@ type Inspector struct {
 
 	// Progress, if set, is called during a scan with the number of matching keys so far.
 	Progress func(keys int)
+
+	maxPages int // limit for each scan; 0 for none
+}
+
+// forHints returns an Inspector whose scans fail with errTooManyKeys in a large database.
+func (in *Inspector) forHints() *Inspector {
+	return &Inspector{Client: in.Client, maxPages: maxHintPages}
 }
 
 // pipeline sends idempotent commands in one round trip; key selects the server whose failures count. A
@@ -90,7 +103,7 @@ func isDenied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 // scan calls visit with the keys that match a glob pattern, a page at a time. A key may appear twice.
 // After a failover the scan fails, because visit may have counted what it would see again.
 func (in *Inspector) scan(ctx context.Context, pattern string, visit func(keys []string) error) error {
-	found := 0
+	found, pages := 0, 0
 	for keys, err := range keyscan.Pages(ctx, in.Client, timeout, pattern) {
 		if err != nil {
 			return err
@@ -103,6 +116,10 @@ func (in *Inspector) scan(ctx context.Context, pattern string, visit func(keys [
 		found += len(keys)
 		if in.Progress != nil {
 			in.Progress(found)
+		}
+		pages++
+		if pages == in.maxPages {
+			return errTooManyKeys
 		}
 	}
 	return nil

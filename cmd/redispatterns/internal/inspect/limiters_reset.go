@@ -106,7 +106,7 @@ func (in *Inspector) limiterKeys(ctx context.Context, prefix string, keys []stri
 	clock := redis.NewTimeCmd(ctx, "time")
 	types, ttls, cmds := map[string]*redis.StatusCmd{}, map[string]*redis.IntCmd{}, []redis.Cmder{clock}
 	// An application may keep its own data under an Options.Prefix. Its daily counters and its timestamps look
-	// like a limiter's values, but a limiter's keys always expire.
+	// like a limiter's values, but a limiter's keys always expire, and its counters do so with their window.
 	mayBeShared := !strings.Contains(prefix, limitRoot)
 	for _, key := range keys {
 		if hasLongerPrefix(key, prefix) {
@@ -126,8 +126,7 @@ func (in *Inspector) limiterKeys(ctx context.Context, prefix string, keys []stri
 	samples := map[string]redis.Cmder{}
 	cmds = nil
 	for key, keyType := range types {
-		const noTTL = -1 // reply to PTTL
-		if mayBeShared && ttls[key].Val() == noTTL {
+		if mayBeShared && livesTooLong(parseLimitKeyName(key, prefix).window, ttls[key].Val(), clock.Val()) {
 			foreign++
 			continue
 		}

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,24 @@ func windowBounds(label string) (start, end time.Time, ok bool) {
 		length = time.Hour
 	}
 	return start, start.Add(length), length > 0
+}
+
+// livesTooLong reports whether a key with the given reply to PTTL never expires, or outlives the window
+// that its name ends with by more than a day.
+func livesTooLong(label string, pttl int64, now time.Time) bool {
+	if pttl < 0 {
+		return pttl == -1 // -2 means that the key is gone
+	}
+	_, end, ok := windowBounds(label)
+	var year, week int
+	if day, err := time.Parse(time.DateOnly, label); err == nil {
+		end, ok = day.AddDate(0, 0, 1), true
+	} else if month, err := time.Parse("2006-01", label); err == nil {
+		end, ok = month.AddDate(0, 1, 0), true
+	} else if _, err := fmt.Sscanf(label, "%d-W%d", &year, &week); err == nil && len(label) == len("2006-W01") {
+		end, ok = time.Date(year, time.January, 4+7*week, 0, 0, 0, 0, time.UTC), true // January 4 is in week 1.
+	}
+	return ok && now.UnixMilli()+pttl > end.AddDate(0, 0, 1).UnixMilli()
 }
 
 // windowHasEnded reports whether a window is over. Its counter expires at the given time, or never if that

@@ -64,7 +64,7 @@ func (in *Inspector) Locks(ctx context.Context, prefix string) (LockList, error)
 
 // RunningWork returns the running work of a Once. The name may be followed by a colon and an ID.
 func (in *Inspector) RunningWork(ctx context.Context, prefix, name string) ([]Lock, error) {
-	list, err := in.listLocks(ctx, prefix, lockfmt.OncePrefix+name)
+	list, err := in.forHints().listLocks(ctx, prefix, lockfmt.OncePrefix+name)
 	return slices.DeleteFunc(list.Locks, func(l Lock) bool { return l.Name != name && l.Name+":"+l.ID != name }), err
 }
 
@@ -184,8 +184,9 @@ func (s storedLock) check() error {
 	_, isOurToken := lockfmt.LockerID(s.value)
 	isJSON := strings.IndexAny(s.value, "{[") == 0
 	looksLikeToken := len(s.value) <= maxLockValue && !isJSON
-	// A string without a TTL blocks its mutex forever, whatever its value.
-	mayBeForeignLock := (looksLikeToken || s.pttl == noTTL) && !otherThanLock.MatchString(key)
+	// A string without a TTL blocks its mutex forever. Under another prefix, it may be the application's data.
+	blocksForever := s.pttl == noTTL && strings.Contains(s.prefix, lockfmt.DefaultPrefix)
+	mayBeForeignLock := (looksLikeToken || blocksForever) && !otherThanLock.MatchString(key)
 	switch {
 	case !s.isString:
 		return fmt.Errorf("the key %q is no lock: it is not a string", key)

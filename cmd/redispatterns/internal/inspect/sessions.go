@@ -209,7 +209,7 @@ func (in *Inspector) callEndAll(ctx context.Context, prefix, user string, ended 
 func (in *Inspector) OtherStoresOf(ctx context.Context, prefix, user string) (PrefixList, error) {
 	var others PrefixList
 	index := sessionfmt.IndexKey("", user)
-	err := in.scan(ctx, "?*"+keyscan.Escape(index), func(keys []string) error {
+	err := in.forHints().scan(ctx, "?*"+keyscan.Escape(index), func(keys []string) error {
 		for _, key := range keys {
 			other := strings.TrimSuffix(key, index)
 			// If the prefix has a hash tag, the revocation record ends like the index.
