@@ -10,10 +10,11 @@ import (
 // entry costs round trips, but never a wrong decision.
 //
 // It is a set-associative cache, so that keys whose hashes collide do not displace each other.
-type recent struct {
-	seed   maphash.Seed
-	groups [1 << 11]recentGroup
-}
+type recent struct{ seed maphash.Seed }
+
+// recentGroups has the entries of all limiters, which their seeds keep apart. It takes 2 MB at most, because
+// the system provides a page only when it is first used.
+var recentGroups [1 << 16]recentGroup
 
 // A recentGroup has the hashes of keys, the newest first. An empty slot is 0.
 type recentGroup [8]atomic.Uint32
@@ -27,7 +28,7 @@ func (r *recent) group(c fixedCounter) (group *recentGroup, hash uint32) {
 	if c.isNearEnd() {
 		sum = ^sum
 	}
-	return &r.groups[sum%uint64(len(r.groups))], uint32(sum>>32) | 1
+	return &recentGroups[sum%uint64(len(recentGroups))], uint32(sum>>32) | 1
 }
 
 func (g *recentGroup) has(hash uint32) bool {
