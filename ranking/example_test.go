@@ -1,7 +1,6 @@
 package ranking_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -629,13 +628,15 @@ func ExampleWindows_Remove() {
 // awardPrizes pays the top three of each of the last four weeks whose ranks are final. The Window must be
 // the one that was passed to NewWindows.
 func awardPrizes(ctx context.Context, scores *ranking.Windows, weekly ranking.Window, now time.Time, pay func(week string, winners []ranking.Entry) error) error {
-	today := noonOf(weekly, now.Add(-weekly.Late-5*time.Minute)) // wait for late scores
-	weekStart := *cmp.Or(weekly.WeekStart, new(time.Monday))
-	thisWeek := today.AddDate(0, 0, -int(today.Weekday()+7-weekStart)%7)
-	for ago := range 4 { // as many weeks as are kept
-		nextWeek := thisWeek.AddDate(0, 0, -7*ago)
+	at := now.Add(-weekly.Late - 5*time.Minute) // wait for late scores
+	for range 4 {                               // as many weeks as are kept
+		end, _, err := scores.Bounds(ctx, ranking.Weekly, at) // the previous week ends when this one begins
+		if err != nil {
+			return err
+		}
+		at = end.Add(-1)
 		var winners []ranking.Entry
-		for e, err := range scores.BoardBefore(ranking.Weekly, nextWeek.Add(weekly.DayStart)).All(ctx) {
+		for e, err := range scores.BoardBefore(ranking.Weekly, end).All(ctx) {
 			if err != nil {
 				return err
 			}
@@ -647,21 +648,12 @@ func awardPrizes(ctx context.Context, scores *ranking.Windows, weekly ranking.Wi
 		if len(winners) == 0 {
 			continue
 		}
-		year, week := nextWeek.AddDate(0, 0, -7).ISOWeek()
+		year, week := end.AddDate(0, 0, -7).ISOWeek()
 		if err := pay(fmt.Sprintf("%d-W%02d", year, week), winners); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// noonOf returns noon of the local date that t counts toward. Unlike t, it is safe to step across
-// daylight saving changes.
-func noonOf(w ranking.Window, t time.Time) time.Time {
-	t = t.In(cmp.Or(w.Location, time.UTC))
-	_, offset := t.Zone()
-	y, m, d := t.UTC().Add(time.Duration(offset)*time.Second - w.DayStart).Date()
-	return time.Date(y, m, d, 12, 0, 0, 0, t.Location())
 }
 
 // The job that pays weekly prizes has been down for a while. It catches up, and a second run pays nothing.
@@ -707,4 +699,20 @@ func ExampleWindows_BoardBefore() {
 	// prize 1 goes to alice
 	// prize 2 goes to carol
 	// prize 2 goes to bob
+}
+
+func ExampleWindows_Bounds() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	scores, err := ranking.NewWindows(rdb, "quiz", []ranking.Window{{Period: ranking.Weekly, DayStart: 5 * time.Hour}}, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	now := time.Date(2026, time.March, 7, 12, 0, 0, 0, time.UTC)
+	_, end, err := scores.Bounds(context.Background(), ranking.Weekly, now)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("resets on", end.Format("Monday at 15:04"), "in", end.Sub(now))
+	// Output: resets on Monday at 05:00 in 41h0m0s
 }

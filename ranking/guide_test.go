@@ -214,11 +214,14 @@ func TestMatchFeedsGlobalAndClanBoardOnce(t *testing.T) {
 	})
 }
 
-func mergeLastSeven(ctx context.Context, scores *ranking.Windows, daily ranking.Window, lastSeven *ranking.Leaderboard) error {
+func mergeLastSeven(ctx context.Context, scores *ranking.Windows, lastSeven *ranking.Leaderboard) error {
 	var days []*ranking.Leaderboard
-	tomorrow := noonOf(daily, time.Now()).AddDate(0, 0, 1) // the board before tomorrow is today's
-	for ago := range 7 {
-		days = append(days, scores.BoardBefore(ranking.Daily, tomorrow.AddDate(0, 0, -ago).Add(daily.DayStart)))
+	for at := time.Now(); len(days) < 7; {
+		begin, end, err := scores.Bounds(ctx, ranking.Daily, at)
+		if err != nil {
+			return err
+		}
+		days, at = append(days, scores.BoardBefore(ranking.Daily, end)), begin.Add(-1)
 	}
 	return lastSeven.Merge(ctx, ranking.Sum, days...)
 }
@@ -242,7 +245,7 @@ func TestLastSevenDaysOutsideUTC(t *testing.T) {
 			want &^= 1 << (day - 7)
 			for _, at := range []time.Time{dayStart(day).Add(30 * time.Minute), dayStart(day + 1).Add(-30 * time.Minute)} {
 				time.Sleep(time.Until(at))
-				require.NoError(t, mergeLastSeven(background, scores, daily, lastSeven))
+				require.NoError(t, mergeLastSeven(background, scores, lastSeven))
 				require.Equal(t, []ranking.Entry{entry(1, "ann", float64(want))}, collect(t, lastSeven), "at %v", at)
 			}
 		}
@@ -261,7 +264,7 @@ func TestLastSevenDays(t *testing.T) {
 			t.Helper()
 			var servers sync.WaitGroup
 			for range 2 {
-				servers.Go(func() { assert.NoError(t, mergeLastSeven(background, scores, daily, lastSeven)) })
+				servers.Go(func() { assert.NoError(t, mergeLastSeven(background, scores, lastSeven)) })
 			}
 			servers.Wait()
 			require.Equal(t, want, collect(t, lastSeven))
@@ -273,7 +276,7 @@ func TestLastSevenDays(t *testing.T) {
 		}
 		time.Sleep(4 * oneDay)
 		network.Begin(redistest.ReadOnly)
-		require.Error(t, mergeLastSeven(background, scores, daily, lastSeven))
+		require.Error(t, mergeLastSeven(background, scores, lastSeven))
 		require.Equal(t, []ranking.Entry{entry(1, "ann", 700)}, collect(t, lastSeven))
 		network.End()
 		merge(entry(1, "ann", 300))

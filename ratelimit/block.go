@@ -23,7 +23,7 @@ func (l *Limiter) decideOrBlock(ctx context.Context, req meter.Request) (meter.D
 		return d.Blocked(left), nil
 	}
 	d, err := l.algorithm.Decide(ctx, req.OrPeek())
-	if err != nil || d.Counted || req.Purpose != meter.Allowing {
+	if err != nil || d.Counted || req.Purpose != meter.Allowing || req.Tentative {
 		return d, err
 	}
 	// A client must not escape its block by hanging up.

@@ -253,3 +253,18 @@ func ExampleLimiter_Wait() {
 	// 200 OK
 	// the next slot is more than 10 seconds away
 }
+
+func ExampleMiddlewareOptions_noHeaders() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	limiter, err := ratelimit.NewSlidingWindow(rdb, "login", ratelimit.PerMinute(5), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	limited := limiter.Middleware(ratelimit.ClientIP(), &ratelimit.MiddlewareOptions{NoHeaders: true})
+
+	w := httptest.NewRecorder()
+	limited(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
+	fmt.Println(w.Code, w.Header())
+	// Output: 200 map[]
+}

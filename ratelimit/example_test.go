@@ -525,3 +525,24 @@ func ExampleOptions_prefetch() {
 	fmt.Printf("allowed: %v, source: %v\n", result.Allowed, result.Source)
 	// Output: allowed: true, source: prefetch
 }
+
+func ExampleLimiter_AllowAtMost() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+
+	limiter, err := ratelimit.NewTokenBucket(rdb, "mail", ratelimit.PerHour(100), nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for range 3 {
+		n, _, err := limiter.AllowAtMost(context.Background(), "acme", 60)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("send", n)
+	}
+	// Output:
+	// send 60
+	// send 40
+	// send 0
+}

@@ -34,8 +34,8 @@ func (l *Limiter) setHeaders(h http.Header, r Result, o *MiddlewareOptions) {
 	if !r.Allowed && r.RetryAfter != Never {
 		h.Set("Retry-After", decimal(seconds(r.RetryAfter)))
 	}
-	if r.Source == FromFailurePolicy {
-		return // the shared counts are unknown
+	if o.NoHeaders || r.Source == FromFailurePolicy { // in an outage, the shared counts are unknown
+		return
 	}
 	var policies, limits []string
 	var tightest *RuleResult

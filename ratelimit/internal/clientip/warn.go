@@ -1,0 +1,26 @@
+package clientip
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+)
+
+// hasWarned belongs to the process, because a program may make a key function for each request.
+var hasWarned atomic.Bool
+
+var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10") // RFC 6598
+
+// warnOfUntrustedProxy logs once that a peer which is not trusted has sent hops in the header. A peer
+// with a public address is ignored, since any client can send the header. So is one that the header
+// names, since other middleware has then copied its address from there.
+func warnOfUntrustedProxy(ctx context.Context, peer netip.Addr, header, hops string) {
+	isInternal := peer.IsPrivate() || peer.IsLoopback() || peer.IsLinkLocalUnicast() || sharedAddressSpace.Contains(peer)
+	if !isInternal || hasWarned.Load() || strings.Contains(hops, peer.String()) || hasWarned.Swap(true) {
+		return
+	}
+	slog.WarnContext(ctx, "ratelimit: ignoring the header of an untrusted peer, so all clients behind it share one limit; "+
+		"if the peer is your proxy and writes this header, pass its network to ClientIP or HeaderIP", "peer", peer, "header", header)
+}
