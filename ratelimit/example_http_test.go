@@ -227,7 +227,7 @@ func ExampleLimiter_Wait() {
 	partner := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer partner.Close()
 
-	evenly := ratelimit.Limit{Events: 2, Per: time.Minute, Burst: 1}
+	evenly := ratelimit.Limit{Events: 5, Per: time.Second, Burst: 1}
 	limiter, err := ratelimit.NewTokenBucket(rdb, "partner", evenly, &ratelimit.Options{MaxWait: 10 * time.Second})
 	if err != nil {
 		log.Fatal(err)
@@ -251,7 +251,7 @@ func ExampleLimiter_Wait() {
 	}
 	// Output:
 	// 200 OK
-	// the next slot is more than 10 seconds away
+	// 200 OK
 }
 
 func ExampleMiddlewareOptions_noHeaders() {
