@@ -69,6 +69,7 @@ type acquisition struct {
 	validUntil time.Time   // when the holder must stop, shortly before expires
 	timer      *time.Timer // renews or ends the lease; nil until Locker.tick, because most leases end sooner
 	renewalErr error       // error of the latest renewal or Extend
+	unanswered int         // calls of Extend without a reply so far; Redis may keep the lock beyond expires
 	fenceToken int64       // 0 until Fence has been called
 
 	tokenShared      bool // whether the application has called Lease.Token

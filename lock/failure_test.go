@@ -94,13 +94,20 @@ func TestLateReply(t *testing.T) {
 	}
 }
 
-// between is a client with f before its network. It passes each command to f, which sends it.
+// between is a client with f before its network. It passes each command to f, which sends it. An EVALSHA
+// that Redis will refuse goes past f, so that a fault meets the EVAL that follows, which is executed.
 type between struct {
 	redispatterns.Client
 	f func(ctx context.Context, cmd redis.Cmder, send func() error) error
 }
 
 func (b *between) Process(ctx context.Context, cmd redis.Cmder) error {
+	if cmd.Name() == "evalsha" {
+		cached := redis.NewBoolSliceCmd(ctx, "script", "exists", cmd.Args()[1])
+		if b.Client.Process(ctx, cached) == nil && !cached.Val()[0] {
+			return b.Client.Process(ctx, cmd)
+		}
+	}
 	return b.f(ctx, cmd, func() error { return b.Client.Process(ctx, cmd) })
 }
 

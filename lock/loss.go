@@ -21,6 +21,7 @@ func (a *acquisition) lose(how loss) {
 	now := time.Now()
 	a.mu.Lock()
 	failure, reason, isTransfer := a.renewalErr, a.explainLocked(how), a.isTransferLocked(how)
+	mayOutlast := failure != nil || a.unanswered > 0
 	if isTransfer && how == lossExpired && a.phase.isLeased() {
 		a.expiredUnwatched = true
 	}
@@ -37,7 +38,7 @@ func (a *acquisition) lose(how loss) {
 	}
 	a.atExpiry(func() {
 		a.spec.locker.untrack(a)
-		if failure != nil { // the renewal may have been executed, and then the lock is still held
+		if mayOutlast { // a renewal or Extend may have been executed, and then the lock is still held
 			a.spec.releaseLater(a.ctx, releaseTwice, &a.secret)
 		}
 	})

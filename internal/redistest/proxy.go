@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -229,6 +230,17 @@ func (p *Proxy) meets(name string) fault {
 	return p.fault
 }
 
+// postpone takes a fault back from an EVALSHA that Redis has refused, and keeps it for the EVAL that follows.
+func (p *Proxy) postpone() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.left++
+	p.hit--
+	if len(p.names) > 0 {
+		p.names = append(slices.Clip(p.names), "eval")
+	}
+}
+
 // passes waits while the proxy is a black hole. It returns the delay of replies.
 func (p *Proxy) passes() time.Duration {
 	for {
@@ -298,6 +310,10 @@ func (l *link) replies() {
 			time.Sleep(d)
 		}
 		l.mu.Lock()
+		if l.lost != 0 && bytes.HasPrefix(buf[:n], []byte("-NOSCRIPT")) {
+			l.proxy.postpone()
+			l.lost = 0
+		}
 		lost := l.lost
 		l.mu.Unlock()
 		switch lost {
