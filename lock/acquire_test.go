@@ -44,13 +44,13 @@ func TestNoLeaseAfterEndOfContext(t *testing.T) {
 		for _, cause := range []error{nil, lock.ErrNotAcquired, lock.ErrLost, down(ctx)} {
 			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 				ctx, cancel := context.WithCancelCause(ctx)
-				locks := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+				locks := newLocker(t, between(t, s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
 					err := send()
 					if value, _ := s.Mini.Get("lock:x"); value != "" && value != "another" {
 						cancel(cause)
 					}
 					return err
-				}}, nil)
+				}), nil)
 				if waits {
 					require.NoError(t, s.Mini.Set("lock:x", "another"))
 					s.Mini.SetTTL("lock:x", time.Millisecond)
@@ -109,13 +109,12 @@ func TestNothingIsHeldAfterEndOfContext(t *testing.T) {
 func TestWaitEndsWithOuterLease(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		locks := newLocker(t, &between{s.Client(t), func(_ context.Context, cmd redis.Cmder, send func() error) error {
-			err := send()
-			if cmd.Args()[1] == "lock:a" {
-				redistest.Sleep(950 * time.Millisecond) // so that the lease expires before it has a timer
-			}
-			return err
-		}}, &lock.Options{TTL: time.Second, NoRenew: true})
+		isOuter := func(_ context.Context, cmd redis.Cmder) bool { return cmd.Args()[1] == "lock:a" }
+		c := betweenIf(t, s.Client(t), isOuter, func(_ context.Context, _ redis.Cmder, send func() error) error {
+			defer redistest.Sleep(950 * time.Millisecond) // so that the lease expires before it has a timer
+			return send()
+		})
+		locks := newLocker(t, c, &lock.Options{TTL: time.Second, NoRenew: true})
 		require.NoError(t, s.Mini.Set("lock:b", "another"))
 		outer := mustLock(t, locks.Mutex("a"))
 		ctx, cancel := context.WithDeadline(ctx, outer.Deadline())

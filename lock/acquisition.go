@@ -69,12 +69,16 @@ type acquisition struct {
 	validUntil time.Time   // when the holder must stop, shortly before expires
 	timer      *time.Timer // renews or ends the lease; nil until Locker.tick, because most leases end sooner
 	renewalErr error       // error of the latest renewal or Extend
-	unanswered int         // calls of Extend without a reply so far; Redis may keep the lock beyond expires
 	fenceToken int64       // 0 until Fence has been called
 
-	tokenShared      bool // whether the application has called Lease.Token
-	mayMissTransfer  bool // whether the token was shared while no message could arrive
-	expiredUnwatched bool // whether the expiry was reported as Released; see reportLateRelease
+	// Redis can keep the lock for longer than the lease lasts; see remainder.go.
+	mayLastUntil time.Time // latest expiry that a request has asked for, even one without a reply
+	inherited    time.Time // expiry that the lock had when Adopt took it over, or zero
+
+	// These decide whether observers see a loss as a transfer; see isTransferLocked.
+	tokenShared        bool // whether the application has called Lease.Token
+	sharedUnsubscribed bool // whether a transfer may have gone unannounced, because the Locker was not subscribed
+	transferPresumed   bool // whether observers saw Released although no message had announced a transfer
 }
 
 // A chanMutex is a mutex that may be held during a round trip. Unlike a sync.Mutex, it lets the virtual

@@ -81,13 +81,16 @@ func (s *lockSpec) releaseTokens(ctx context.Context, tokens []any) (bool, error
 
 // Adopt takes over the lease with the given token, which usually comes from another process,
 // and returns a new lease. The old lease ends. Adopt never shortens the lock's remaining time.
+// If the new lease expires sooner, as with [Options.NoRenew], the lock is released then, unless
+// its [Lease.Token] has been called.
 //
 // Adopt replaces the token. The old one no longer releases the mutex, so release the
 // returned lease, or pass on its own [Lease.Token].
 //
 // Adopt returns [ErrLost] if the token does not hold the mutex. After any other error, such as
 // a timeout, the call can be retried at once on the same Locker. The old token is restored
-// in the background, and then works on other Lockers too.
+// in the background, and then works on other Lockers too. The failed call may have extended the
+// lock to the TTL of m, so retry it or call [Mutex.Release].
 func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	s := &m.spec
 	if err := s.ready(); err != nil {
@@ -101,11 +104,14 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	}
 	l, key := s.locker, adoption{s.key(), rediscall.Secret(token)}
 	a, _ := l.newAcquisition(ctx, s)
-	a.grant(time.Now(), s.ttl)
-	adopted, err := s.adopt(ctx, &a.secret, l.tokensOf(key)...)
+	sent := time.Now()
+	a.grant(sent, s.ttl)
+	left, err := s.adopt(ctx, &a.secret, s.ttl, l.tokensOf(key)...)
+	adopted := left > 0
 	mayHold := adopted || (err != nil && !rediscall.IsUnsent(err))
 	switch {
 	case adopted:
+		a.inherit(sent.Add(left))
 		err = a.begin()
 	case err == nil:
 		err = errWrongToken
@@ -171,7 +177,7 @@ func (l *Locker) rememberFailedAdoption(key adoption, a *acquisition) {
 func (a *acquisition) undoAdoption(token rediscall.Secret) {
 	l := a.spec.locker
 	restore := func(ctx context.Context) error {
-		_, err := a.spec.adopt(ctx, token, &a.secret)
+		_, err := a.spec.adopt(ctx, token, minFirstLease, &a.secret) // a whole TTL would prolong the lock for nobody
 		return err
 	}
 	l.runEvenIfClosed(func() {

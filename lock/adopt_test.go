@@ -42,6 +42,7 @@ func TestReleaseByTokenOnBrokenConnection(t *testing.T) {
 		holder, m := newLocker(t, s.Client(t), nil).Mutex(name), newLocker(t, p.Client(t), nil).Mutex(name)
 		p.CloseBefore(1, "evalsha")
 		require.NoError(t, m.Release(ctx, mustLock(t, holder).Token()))
+		require.Equal(t, 1, p.Hits())
 		p.CloseAfter(1, "evalsha")
 		err := m.Release(ctx, mustLock(t, holder).Token())
 		require.Error(t, err, "the outcome is unknown")
@@ -54,17 +55,14 @@ func TestReleaseByTokenOnBrokenConnection(t *testing.T) {
 func timedOutAdoption(t *testing.T, s *redistest.Server, locks *lock.Locker) (*lock.Mutex, string) {
 	t.Helper()
 	type slow struct{}
-	m := newLocker(t, &between{s.Client(t), func(ctx context.Context, _ redis.Cmder, send func() error) error {
-		if ctx.Value(slow{}) != nil {
-			time.Sleep(100 * time.Millisecond)
-			defer time.Sleep(time.Second)
-		}
+	isSlow := func(ctx context.Context, _ redis.Cmder) bool { return ctx.Value(slow{}) != nil }
+	m := newLocker(t, betweenIf(t, s.Client(t), isSlow, func(_ context.Context, _ redis.Cmder, send func() error) error {
+		time.Sleep(100 * time.Millisecond)
+		defer time.Sleep(time.Second)
 		return send()
-	}}, nil).Mutex("x")
+	}), nil).Mutex("x")
 	token := mustLock(t, locks.Mutex("x")).Token()
-	_, err := m.Adopt(ctx, "loads the script")
-	require.ErrorIs(t, err, lock.ErrLost)
-	_, err = m.Adopt(context.WithValue(short(t, 200*time.Millisecond), slow{}, true), token)
+	_, err := m.Adopt(context.WithValue(short(t, 200*time.Millisecond), slow{}, true), token)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NotEqual(t, token, owner(t, s.Client(t), "x"))
 	return m, token
@@ -95,12 +93,12 @@ func TestAdoptAgainAtOnce(t *testing.T) {
 func TestCommandsDoNotPrintTokens(t *testing.T) {
 	t.Parallel()
 	uuid := regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-	c := &between{redistest.Mini(t).Client(t), func(_ context.Context, cmd redis.Cmder, send func() error) error {
+	c := between(t, redistest.Mini(t).Client(t), func(_ context.Context, cmd redis.Cmder, send func() error) error {
 		if text := cmd.String() + fmt.Sprint(cmd.Args()); uuid.MatchString(text) {
 			t.Errorf("a token in %s", text)
 		}
 		return send()
-	}}
+	})
 	everything(t, newLocker(t, c, nil), "x")
 }
 
@@ -155,11 +153,24 @@ func TestAdopt(t *testing.T) {
 	})
 }
 
+// Adopt would turn a shared lock into a mutex while its other holders go on working.
+func TestAdoptRefusesTokensOfSharedLocks(t *testing.T) {
+	t.Parallel()
+	virtual(t, nil, func(t *testing.T, _ *redistest.Server, locks *lock.Locker) {
+		for _, kind := range []string{"reader", "permit"} {
+			lease := must(t)(kinds(locks, kind)[kind](ctx))
+			_, err := locks.Mutex(kind).Adopt(ctx, lease.Token())
+			require.ErrorIs(t, err, lock.ErrLost, kind)
+			require.NoError(t, lease.Release(ctx), kind)
+		}
+	})
+}
+
 func TestLateAdoptionIsUndone(t *testing.T) {
 	t.Parallel()
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
 		lease := mustLock(t, locks.Mutex("x"))
-		m := newLocker(t, late(s.Client(t)), nil).Mutex("x")
+		m := newLocker(t, late(t, s.Client(t)), nil).Mutex("x")
 		_, err := m.Adopt(short(t, 50*time.Millisecond), lease.Token())
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		redistest.Sleep(3 * time.Second)
@@ -173,11 +184,11 @@ func TestCloseDuringAnAdoption(t *testing.T) {
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, others *lock.Locker) {
 		lease := mustLock(t, others.Mutex("x"))
 		var locks *lock.Locker
-		locks = newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+		locks = newLocker(t, between(t, s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
 			err := send()
 			_ = locks.Close()
 			return err
-		}}, nil)
+		}), nil)
 		_, err := locks.Mutex("x").Adopt(ctx, lease.Token())
 		require.ErrorIs(t, err, lock.ErrClosed)
 		must(t)(others.Mutex("x").Adopt(ctx, lease.Token()))

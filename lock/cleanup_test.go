@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -31,7 +30,7 @@ func TestCleanUpsAreLimited(t *testing.T) {
 func TestLateAcquisitionIsReleased(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		_, err := newLocker(t, late(s.Client(t)), &lock.Options{TTL: time.Hour}).Mutex("x").TryLock(short(t, 50*time.Millisecond))
+		_, err := newLocker(t, late(t, s.Client(t)), &lock.Options{TTL: time.Hour}).Mutex("x").TryLock(short(t, 50*time.Millisecond))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		redistest.Sleep(200 * time.Millisecond)
 		require.True(t, s.Mini.Exists("lock:x"), "the request has arrived after the clean-up")
@@ -45,13 +44,8 @@ func TestLateExtensionIsReleased(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		var slow atomic.Bool
-		lease := mustLock(t, newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-			err := send()
-			if slow.Load() {
-				time.Sleep(3 * time.Second)
-			}
-			return err
-		}}, &lock.Options{TTL: 2 * time.Second, NoRenew: true}).Mutex("x"))
+		c := betweenIf(t, s.Client(t), while(&slow), delayReply(3*time.Second))
+		lease := mustLock(t, newLocker(t, c, &lock.Options{TTL: 2 * time.Second, NoRenew: true}).Mutex("x"))
 		slow.Store(true)
 		require.Error(t, lease.Extend(ctx, time.Hour))
 		slow.Store(false)

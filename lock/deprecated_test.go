@@ -46,15 +46,19 @@ func TestDeprecatedErrors(t *testing.T) {
 	s := redistest.Real(t)
 	p, opts := s.Proxy(t), &lock.Options{Replicas: 9, ReplicaTimeout: time.Millisecond}
 	locks := newLocker(t, p.Client(t), opts)
-	m := locks.Mutex(redistest.ID())
+	name := redistest.ID()
+	m := locks.Mutex(name)
 	require.ErrorIs(t, locks.Mutex("").ForceUnlock(ctx), lock.ErrInvalidName)
+	require.NoError(t, m.ForceUnlock(ctx)) // loads the script
+	require.NoError(t, s.Client(t).Set(ctx, key(name), "another", time.Hour).Err())
 	p.CloseAfter(1, "evalsha")
 	require.ErrorIs(t, m.ForceUnlock(ctx), lock.ErrUnknown)
+	require.Empty(t, owner(t, s.Client(t), name), "Redis has executed the request")
 	_, err := m.TryLock(ctx)
 	require.ErrorIs(t, err, lock.ErrNotReplicated)
 	require.ErrorContains(t, err, "within 1ms")
 	_, err = lock.Majority(locks.Mutex(redistest.ID()))(ctx)
 	require.ErrorIs(t, err, lock.ErrNoQuorum)
-	_, err = lock.New(&between{Client: s.Client(t)}, opts)
+	_, err = lock.New(&breakable{Client: s.Client(t)}, opts)
 	require.ErrorIs(t, err, lock.ErrUnsupported)
 }

@@ -48,7 +48,9 @@ func (l *Lease) withLoss(workErr, lossErr error) error {
 	switch {
 	case isNamed && named.name == l.Name() && errors.Is(named, ErrLost): // from Extend or Fence, for example
 		return workErr
-	case !l.isZero() && errors.Is(workErr, ErrLost) && errors.Is(workErr, l.impl.ended()): // from context.Cause
+	case !l.isZero() && errors.Is(workErr, ErrLost) && errors.Is(workErr, l.impl.ended()):
+		// The error is from context.Cause. Both checks are needed, because a group whose loss is found at its
+		// release has ended with context.Canceled.
 		return fmt.Errorf("lock: %q: %w", truncate(l.Name(), maxQuotedName), workErr)
 	}
 	// workErr is the first argument so that errors.As prefers it to the error of a failed renewal.

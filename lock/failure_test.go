@@ -77,13 +77,12 @@ func TestLateReply(t *testing.T) {
 		want         error
 	}{{time.Hour, 30 * time.Millisecond, context.DeadlineExceeded}, {20 * time.Millisecond, time.Hour, lock.ErrLost}} {
 		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-			locks := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-				err := send()
-				time.Sleep(50 * time.Millisecond)
-				return err
-			}}, &lock.Options{TTL: c.ttl})
+			locks := newLocker(t, between(t, s.Client(t), delayReply(50*time.Millisecond)), &lock.Options{TTL: c.ttl})
 			for kind, acquire := range kinds(locks, "x") {
+				acquired := make(chan bool, 1)
+				time.AfterFunc(10*time.Millisecond, func() { acquired <- s.Mini.Exists("lock:x") })
 				lease, err := acquire(short(t, c.timeout))
+				require.True(t, <-acquired, kind)
 				require.Nil(t, lease)
 				require.ErrorIs(t, err, c.want, kind)
 				require.NotErrorIs(t, err, lock.ErrNotAcquired, kind)
@@ -92,23 +91,6 @@ func TestLateReply(t *testing.T) {
 			}
 		})
 	}
-}
-
-// between is a client with f before its network. It passes each command to f, which sends it. An EVALSHA
-// that Redis will refuse goes past f, so that a fault meets the EVAL that follows, which is executed.
-type between struct {
-	redispatterns.Client
-	f func(ctx context.Context, cmd redis.Cmder, send func() error) error
-}
-
-func (b *between) Process(ctx context.Context, cmd redis.Cmder) error {
-	if cmd.Name() == "evalsha" {
-		cached := redis.NewBoolSliceCmd(ctx, "script", "exists", cmd.Args()[1])
-		if b.Client.Process(ctx, cached) == nil && !cached.Val()[0] {
-			return b.Client.Process(ctx, cmd)
-		}
-	}
-	return b.f(ctx, cmd, func() error { return b.Client.Process(ctx, cmd) })
 }
 
 // breakable is a client whose network can fail.
@@ -357,12 +339,10 @@ func TestLateRequestsShortenNothing(t *testing.T) {
 }
 
 // late is a client that sends the first request 150 ms after its caller has given up.
-func late(c *redis.Client) redispatterns.Client {
+func late(t *testing.T, c *redis.Client) redispatterns.Client {
 	var delayed atomic.Bool
-	return &between{c, func(ctx context.Context, cmd redis.Cmder, send func() error) error {
-		if delayed.Swap(true) {
-			return send()
-		}
+	isFirst := func(context.Context, redis.Cmder) bool { return !delayed.Swap(true) }
+	return betweenIf(t, c, isFirst, func(ctx context.Context, cmd redis.Cmder, _ func() error) error {
 		again := redis.NewCmd(context.WithoutCancel(ctx), slices.Clone(cmd.Args())...)
 		context.AfterFunc(ctx, func() {
 			time.Sleep(150 * time.Millisecond)
@@ -371,7 +351,7 @@ func late(c *redis.Client) redispatterns.Client {
 		<-ctx.Done()
 		cmd.SetErr(os.ErrDeadlineExceeded)
 		return os.ErrDeadlineExceeded
-	}}
+	})
 }
 
 // Redis refuses new connections for a moment. The lock is still held.

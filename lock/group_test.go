@@ -53,10 +53,10 @@ func TestObserveUsesGroup(t *testing.T) {
 	var group *lock.Lease
 	var ids []string
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		locks := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+		locks := newLocker(t, between(t, s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
 			defer redistest.Sleep(95 * time.Millisecond) // so that the lease expires before it has a timer
 			return send()
-		}}, &lock.Options{TTL: 100 * time.Millisecond, NoRenew: true, Observe: func(_ context.Context, e lock.Event) {
+		}), &lock.Options{TTL: 100 * time.Millisecond, NoRenew: true, Observe: func(_ context.Context, e lock.Event) {
 			if e.Kind == lock.Lost {
 				ids = append(ids, group.ID())
 			}

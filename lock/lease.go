@@ -54,6 +54,9 @@ func (l *Lease) Release(ctx context.Context) error {
 
 // Extend makes the lock last at least ttl from now. The lease ends about 1% earlier, so
 // that the work under it has time to stop.
+//
+// After an error the lease keeps its deadline. If Redis has extended the lock all the same, the
+// lock is released when the lease expires.
 func (l *Lease) Extend(ctx context.Context, ttl time.Duration) error {
 	if l.isZero() {
 		return ErrLost
@@ -100,8 +103,9 @@ func (l *Lease) ID() string {
 // it. If the process calls Release after that expiry, a Lost event follows.
 //
 // A Locker learns of a transfer by Pub/Sub. If it cannot subscribe, as with a Ring, it cannot
-// tell a transfer from an eviction. Then observers see Lost if the lease has an active
-// Context or Release finds the lock gone, and otherwise Released.
+// tell a transfer from an eviction, and work in progress counts as lost. Observers then see
+// Lost if the lease has an active Context, or if one of its methods finds the lock gone.
+// Otherwise they see Released, and a Lost event follows if the process calls Release.
 func (l *Lease) Token() string {
 	if l.isZero() {
 		return ""

@@ -2,11 +2,9 @@ package lock_test
 
 import (
 	"context"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -72,27 +70,21 @@ func TestCloseDuringAcquisition(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"mutex", "reader", "waiter"} {
 		virtual(t, nil, func(t *testing.T, s *redistest.Server, _ *lock.Locker) {
-			var slow atomic.Bool
-			locks := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-				err := send()
-				if slow.Load() {
-					time.Sleep(time.Second)
-				}
-				return err
-			}}, &lock.Options{TTL: time.Hour})
-			acquire := kinds(locks, "x")[kind]
+			locks := newLocker(t, between(t, s.Client(t), delayReply(time.Second)), &lock.Options{TTL: time.Hour})
+			acquire, closeAfter := kinds(locks, "x")[kind], 500*time.Millisecond
 			if kind == "waiter" {
 				require.NoError(t, s.Mini.Set("lock:x", "another"))
 				s.Mini.SetTTL("lock:x", 500*time.Millisecond)
-				acquire = locks.Mutex("x").Lock
+				acquire, closeAfter = locks.Mutex("x").Lock, 1500*time.Millisecond // during its first poll
 			}
-			slow.Store(true)
-			time.AfterFunc(1500*time.Millisecond, func() { _ = locks.Close() })
-			if kind != "waiter" {
-				time.AfterFunc(500*time.Millisecond, func() { _ = locks.Close() })
-			}
-			_, err := acquire(ctx)
-			require.ErrorIs(t, err, lock.ErrClosed, kind)
+			result := make(chan error, 1)
+			go func() { _, err := acquire(ctx); result <- err }()
+			redistest.Sleep(closeAfter)
+			require.Greater(t, s.Mini.TTL("lock:x"), time.Second, "%s was acquired", kind)
+			go locks.Close()
+			redistest.Sleep(time.Second)
+			require.False(t, s.Mini.Exists("lock:x"), "%s was released before it could expire", kind)
+			require.ErrorIs(t, <-result, lock.ErrClosed, kind)
 			redistest.Sleep(10 * time.Second)
 			require.False(t, s.Mini.Exists("lock:x"), kind)
 		})

@@ -10,10 +10,11 @@ import (
 type loss uint8
 
 const (
-	lossExpired loss = iota // the local deadline passed
-	lossMissing             // a request found that Redis no longer has the token
-	lossForced              // a message reported ForceUnlock
-	lossByToken             // a message reported Mutex.Release or Mutex.Adopt
+	lossExpired   loss = iota // the local deadline passed
+	lossMissing               // a call of the holder found that Redis no longer has the token
+	lossAtRenewal             // a renewal in the background found the same
+	lossForced                // a message reported ForceUnlock
+	lossByToken               // a message reported Mutex.Release or Mutex.Adopt
 )
 
 // lose ends the acquisition with ErrLost, and reports the end of its lease.
@@ -21,9 +22,11 @@ func (a *acquisition) lose(how loss) {
 	now := time.Now()
 	a.mu.Lock()
 	failure, reason, isTransfer := a.renewalErr, a.explainLocked(how), a.isTransferLocked(how)
-	mayOutlast := failure != nil || a.unanswered > 0
-	if isTransfer && how == lossExpired && a.phase.isLeased() {
-		a.expiredUnwatched = true
+	if isTransfer && how != lossByToken && a.phase.isLeased() {
+		a.transferPresumed = true
+	}
+	if how != lossExpired { // there is no remainder
+		a.mayLastUntil = time.Time{}
 	}
 	if !hasPassed(a.validUntil, now) {
 		a.expires = now // Redis no longer has the lock
@@ -36,18 +39,17 @@ func (a *acquisition) lose(how loss) {
 	if wasLeased {
 		a.report(lossEvent(reason, isTransfer))
 	}
-	a.atExpiry(func() {
-		a.spec.locker.untrack(a)
-		if mayOutlast { // a renewal or Extend may have been executed, and then the lock is still held
-			a.spec.releaseLater(a.ctx, releaseTwice, &a.secret)
-		}
-	})
+	if wasLeased && how == lossExpired {
+		a.scheduleRemainderRelease()
+	}
+	a.atExpiry(func() { a.spec.locker.untrack(a) })
 }
 
 // lostAtRelease records that Redis no longer had the lock when the holder ended the lease.
 func (a *acquisition) lostAtRelease() {
 	a.mu.Lock()
 	a.phase, a.reason = phaseLost, a.explainLocked(lossMissing)
+	a.mayLastUntil = time.Time{}
 	a.mu.Unlock()
 	a.report(Event{Kind: Lost, Err: ErrLost})
 }
@@ -64,7 +66,7 @@ func lossEvent(reason error, isTransfer bool) Event {
 func (a *acquisition) explainLocked(how loss) error {
 	cause := "it expired"
 	switch opts := &a.spec.locker.opts; {
-	case how == lossMissing:
+	case how == lossMissing || how == lossAtRenewal:
 		cause = "another holder has it, or it was deleted"
 	case how == lossForced:
 		cause = "it was taken away, as by ForceUnlock"
@@ -83,7 +85,7 @@ func (a *acquisition) shareToken() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.tokenShared {
-		a.tokenShared, a.mayMissTransfer = true, !a.spec.locker.subscribed.Load()
+		a.tokenShared, a.sharedUnsubscribed = true, !a.spec.locker.subscribed.Load()
 	}
 	return a.token()
 }
@@ -103,30 +105,33 @@ func (a *acquisition) isTransferableLocked() bool {
 // isTransferLocked reports whether a loss is the intended end of a lease whose token the application has
 // sent to another process. The lease ends with ErrLost all the same, but observers see Released, so
 // that no alert fires.
+//
+// Only a message proves a transfer. Without one, a transfer is presumed only if nothing shows that this
+// process works under the lease: neither an active context nor a call that finds the lock gone.
 func (a *acquisition) isTransferLocked(how loss) bool {
 	if !a.isTransferableLocked() {
 		return false
 	}
-	isWatched := slices.ContainsFunc(a.contexts, func(c *leaseContext) bool { return c.Context.Err() == nil })
+	isWorking := slices.ContainsFunc(a.contexts, func(c *leaseContext) bool { return c.Context.Err() == nil })
 	switch how {
 	case lossByToken:
 		return true
-	case lossMissing:
+	case lossAtRenewal:
 		// Without a message this is an eviction or a failover, unless no message could arrive.
-		return a.mayMissTransfer && !isWatched
+		return a.sharedUnsubscribed && !isWorking
 	case lossExpired:
-		// A reservation that nobody claims is meant to expire, unless this process works under it.
-		return a.spec.locker.opts.NoRenew && !isWatched
+		// A reservation that nobody claims is meant to expire.
+		return a.spec.locker.opts.NoRenew && !isWorking
 	}
 	return false
 }
 
-// reportLateRelease reports Lost if the lease was taken for an unclaimed reservation when it expired. A
-// call of Release shows that this process was working under it after all.
+// reportLateRelease reports Lost if the end of the lease was presumed to be a transfer. A call of Release
+// shows that this process was working under the lease after all.
 func (a *acquisition) reportLateRelease() {
 	a.mu.Lock()
-	unreported := a.expiredUnwatched
-	a.expiredUnwatched = false
+	unreported := a.transferPresumed
+	a.transferPresumed = false
 	a.mu.Unlock()
 	if unreported {
 		a.report(Event{Kind: Lost, Err: a.ended()})

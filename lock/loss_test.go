@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -41,7 +42,9 @@ func TestTransferIsNoLoss(t *testing.T) {
 					require.NoError(t, take(worker.Mutex("x"), token))
 					redistest.Sleep(time.Second)
 					require.ErrorIs(t, context.Cause(lease.Context(ctx)), lock.ErrLost)
-					require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
+					if after > 0 {
+						require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
+					}
 					redistest.Sleep(15 * time.Second)
 					require.Equal(t, []lock.EventKind{lock.Acquired, lock.Released}, kindsOf(&seen), "%s, %v, %v", name, noRenew, after)
 				})
@@ -86,6 +89,73 @@ func TestLossOfASharedTokenStillCounts(t *testing.T) {
 			redistest.Sleep(15 * time.Second)
 			require.Equal(t, test.want, kindsOf(&seen)[1:], name)
 		})
+	}
+}
+
+// A Ring does not subscribe, so it cannot tell an eviction from a transfer.
+func TestWorkCountsAsLostWithoutASubscription(t *testing.T) {
+	t.Parallel()
+	const untilRenewal = 4 * time.Second
+	lost, released := []lock.EventKind{lock.Lost}, []lock.EventKind{lock.Released}
+	for name, test := range map[string]struct {
+		then func(*lock.Lease)
+		want []lock.EventKind
+	}{
+		"no work":   {func(*lock.Lease) {}, released},
+		"a context": {func(l *lock.Lease) { l.Context(ctx) }, lost},
+		"Extend":    {func(l *lock.Lease) { _ = l.Extend(ctx, time.Minute) }, lost},
+		"Fence":     {func(l *lock.Lease) { _, _ = l.Fence(ctx) }, lost},
+		"Release":   {func(l *lock.Lease) { _ = l.Release(ctx) }, lost},
+		"Release after a renewal": {func(l *lock.Lease) {
+			redistest.Sleep(untilRenewal)
+			_, _ = l.Release(ctx), l.Release(ctx)
+		}, []lock.EventKind{lock.Released, lock.Lost}},
+	} {
+		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+			ring := redis.NewRing(&redis.RingOptions{
+				Addrs: map[string]string{"a": "127.0.0.1:1"}, Dialer: s.Options().Dialer, HeartbeatFrequency: time.Hour,
+			})
+			defer ring.Close()
+			var seen events
+			lease := mustLock(t, newLocker(t, ring, &lock.Options{Observe: seen.observe}).Mutex("x"))
+			require.NotEmpty(t, lease.Token())
+			s.Mini.Del("lock:x")
+			test.then(lease)
+			redistest.Sleep(15 * time.Second)
+			require.Equal(t, test.want, kindsOf(&seen)[1:], name)
+		})
+	}
+}
+
+// Only the release finds that the lock is gone, so the lease has not ended with ErrLost.
+func TestErrorOfWorkMatchesALossFoundAtRelease(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"mutex", "reader", "permit", "All", "Majority"} {
+		for _, want := range []error{context.Canceled, lock.ErrClosed, errMine} {
+			virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+				x, y, z := locks.Mutex("x"), locks.Mutex("y"), locks.Mutex("z")
+				acquires := kinds(locks, "x")
+				acquires["All"], acquires["Majority"] = lock.All(x, y, z), lock.Majority(x, y, z)
+				request, hangUp := context.WithCancel(ctx)
+				defer hangUp()
+				err := lock.Do(request, acquires[kind], func(ctx context.Context, _ *lock.Lease) error {
+					redistest.Sleep(time.Second) // a new subscription checks all leases
+					s.Mini.Del("lock:x")
+					s.Mini.Del("lock:y")
+					switch want {
+					case context.Canceled:
+						hangUp()
+					case lock.ErrClosed:
+						require.NoError(t, locks.Close())
+					default:
+						return want
+					}
+					return context.Cause(ctx)
+				})
+				require.ErrorIs(t, err, lock.ErrLost, kind)
+				require.ErrorIs(t, err, want, kind)
+			})
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/format/lockfmt"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
 )
@@ -52,14 +54,11 @@ func TestOnceWithoutAReplyWhenDone(t *testing.T) {
 	seen := &events{}
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, _ *lock.Locker) {
 		var done atomic.Bool
-		c := &between{s.Client(t), func(_ context.Context, cmd redis.Cmder, send func() error) error {
-			err := send()
-			if err == nil && done.Load() {
-				err = io.ErrUnexpectedEOF
-				cmd.SetErr(err)
-			}
-			return err
-		}}
+		c := betweenIf(t, s.Client(t), while(&done), func(_ context.Context, cmd redis.Cmder, send func() error) error {
+			_ = send()
+			cmd.SetErr(io.ErrUnexpectedEOF)
+			return cmd.Err()
+		})
 		o := newLocker(t, c, &lock.Options{Observe: seen.observe}).Once("report", time.Hour)
 		called, err := o.Do(ctx, "1", func(context.Context) error { done.Store(true); return nil })
 		require.True(t, called)
@@ -158,11 +157,7 @@ func TestOnceIsDoneDuringARenewal(t *testing.T) {
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		const delay = 20 * time.Millisecond
 		seen := &events{}
-		c := &between{pipelineDelay{s.Client(t), delay}, func(_ context.Context, _ redis.Cmder, send func() error) error {
-			err := send()
-			<-time.After(delay)
-			return err
-		}}
+		c := between(t, pipelineDelay{s.Client(t), delay}, delayReply(delay))
 		reports := newLocker(t, c, &lock.Options{Observe: seen.observe}).Once("report", time.Hour)
 		for i := range 200 {
 			_, err := reports.Do(ctx, redistest.ID(), func(context.Context) error {
@@ -181,13 +176,12 @@ func TestOnceIsDoneDuringARenewal(t *testing.T) {
 func TestOnceIsRenewedWhileItIsRemembered(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		var slow atomic.Bool
-		c := &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
-			if slow.Swap(false) {
-				<-time.After(3 * time.Second) // a connection hangs until ReadTimeout
-			}
+		result := lockfmt.Companion("lock:", lockfmt.Result, lockfmt.OncePrefix+"report:1")
+		isRecord := func(_ context.Context, cmd redis.Cmder) bool { return slices.Contains(cmd.Args(), any(result)) }
+		c := betweenIf(t, s.Client(t), isRecord, func(_ context.Context, _ redis.Cmder, send func() error) error {
+			time.Sleep(3 * time.Second) // a connection hangs until ReadTimeout
 			return send()
-		}}
+		})
 		opts := &lock.Options{TTL: 4 * time.Second}
 		calls := 0
 		done := make(chan struct{})
@@ -200,8 +194,7 @@ func TestOnceIsRenewedWhileItIsRemembered(t *testing.T) {
 		}()
 		_, err := a.Once("report", time.Hour).Do(ctx, "1", func(context.Context) error {
 			calls++
-			redistest.Sleep(1300 * time.Millisecond)
-			slow.Store(true)
+			redistest.Sleep(1300 * time.Millisecond) // just before the first renewal, so the record arrives after the TTL
 			return nil
 		})
 		require.NoError(t, err)

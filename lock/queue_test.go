@@ -182,7 +182,7 @@ func TestForceUnlockBeforeReplyToPoll(t *testing.T) {
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
 		c, unlocked := s.Client(t), false
 		require.NoError(t, c.Set(ctx, key("x"), "another", 1500*time.Millisecond).Err())
-		waiter := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+		waiter := newLocker(t, between(t, s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
 			err := send()
 			if value := owner(t, c, "x"); !unlocked && value != "" && value != "another" {
 				unlocked = true
@@ -190,7 +190,7 @@ func TestForceUnlockBeforeReplyToPoll(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 			return err
-		}}, nil)
+		}), nil)
 		lease := must(t)(waiter.Mutex("x").Lock(ctx))
 		require.True(t, unlocked)
 		require.Equal(t, lease.Token(), owner(t, c, "x"))
@@ -355,12 +355,12 @@ func TestLongWait(t *testing.T) {
 		var polls []time.Time
 		var all sync.WaitGroup
 		for range processes {
-			waiter := newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+			waiter := newLocker(t, between(t, s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
 				mu.Lock()
 				polls = append(polls, time.Now())
 				mu.Unlock()
 				return send()
-			}}, nil)
+			}), nil)
 			all.Go(func() { require.NoError(t, must(t)(waiter.Mutex("x").Lock(ctx)).Release(ctx)) })
 		}
 		redistest.Sleep(30 * time.Second)

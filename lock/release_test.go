@@ -64,10 +64,10 @@ func TestReleaseAfterLossNamesOutage(t *testing.T) {
 func TestConcurrentReleasesInBubble(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		lease := mustLock(t, newLocker(t, &between{s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
+		lease := mustLock(t, newLocker(t, between(t, s.Client(t), func(_ context.Context, _ redis.Cmder, send func() error) error {
 			time.Sleep(100 * time.Millisecond)
 			return send()
-		}}, nil).Mutex("x"))
+		}), nil).Mutex("x"))
 		var both sync.WaitGroup
 		for range 2 {
 			both.Go(func() { require.NoError(t, lease.Release(ctx)) })

@@ -150,6 +150,22 @@ func TestRenewalSurvivesOutage(t *testing.T) {
 	})
 }
 
+func TestSuccessfulRenewalClearsTheEarlierError(t *testing.T) {
+	t.Parallel()
+	var seen events
+	virtual(t, &lock.Options{Observe: seen.observe}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		held := mustLock(t, locks.Mutex("x")).Context(ctx)
+		s.Mini.SetError("ERR out of order")
+		redistest.Sleep(5 * time.Second)
+		s.Mini.SetError("")
+		require.Contains(t, kindsOf(&seen), lock.Failed)
+		redistest.Sleep(time.Minute)
+		s.Mini.Del("lock:x")
+		<-held.Done()
+		require.EqualError(t, context.Cause(held), "lock: lost: another holder has it, or it was deleted")
+	})
+}
+
 // hanging makes a client hang while on is set.
 type hanging struct {
 	*redistest.Counter

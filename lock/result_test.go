@@ -54,6 +54,7 @@ func TestResultIsReplayed(t *testing.T) {
 		_, _, err := o.Result(ctx, "retried", func(context.Context) ([]byte, error) { return []byte("partial"), errMine })
 		require.Equal(t, errMine, err)
 		require.Equal(t, answer{"first", true, nil}, ask(o, "retried", "first", func() { p.CloseAfter(1, "evalsha") }))
+		require.Equal(t, 1, p.Hits())
 	})
 }
 

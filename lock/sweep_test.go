@@ -18,12 +18,9 @@ import (
 // twoPrimaries returns a Locker whose commands for keys with the tag {a} meet the fault. Those with {b}
 // lie in a distant slot, and so count as being on another server.
 func twoPrimaries(t *testing.T, c *breakable, fault func(context.Context) error) *lock.Locker {
-	return newLocker(t, &between{c, func(ctx context.Context, cmd redis.Cmder, send func() error) error {
-		if strings.Contains(cmd.String(), "{a}") {
-			return fault(ctx)
-		}
-		return send()
-	}}, &lock.Options{TTL: time.Hour})
+	isSick := func(_ context.Context, cmd redis.Cmder) bool { return strings.Contains(cmd.String(), "{a}") }
+	fail := func(ctx context.Context, _ redis.Cmder, _ func() error) error { return fault(ctx) }
+	return newLocker(t, betweenIf(t, c, isSick, fail), &lock.Options{TTL: time.Hour})
 }
 
 func TestWaiterLeavesWhileAnotherPrimaryHangs(t *testing.T) {
