@@ -4,10 +4,12 @@
 #
 #   busy    Calls fail all the time, and the failures are more than a trickle. "for" is longer than
 #           the window of 2 minutes, so one failover pages nobody.
-#   rare    Calls fail at most 7 minutes apart, and none succeeds. One failure stays in the window
-#           for 7 minutes, so it takes a series of them to keep the count up. Sessions and locks need
-#           at least three, because a successful load or renewal has no event.
-#   hourly  Calls have failed in each of the last two hours, and none has succeeded in the last.
+#   rare    Calls fail at most 7 minutes apart, none succeeds, and there have been four bursts.
+#   hourly  Calls have failed about an hour apart, and none has succeeded for two hours. After four
+#           bursts, one hour without a success is enough.
+#
+# A burst is a run of minutes in which calls fail, and "resets" counts the ends of such runs. A failover is one
+# burst however many calls it costs, so three failovers are not mistaken for a job that keeps failing.
 groups:
   - name: redispatterns
     rules:
@@ -20,7 +22,9 @@ groups:
             unless sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[2m]))
               < 0.1 * sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[2m]))
           ) or ( # rare
-            count_over_time((sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[7m])) > 0)[13m:1m]) >= 13
+            count_over_time((sum by (job) (increase(redispatterns_session_events_total{event="unavailable"}[7m])) > 0)[8m:1m]) >= 8
+            and resets(max by (job) (redispatterns_session_events_total{event="unavailable"}
+              > bool redispatterns_session_events_total{event="unavailable"} offset 1m)[30m:1m]) >= 4
             unless sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[7m])) > 0
           )
         for: 3m
@@ -38,11 +42,20 @@ groups:
               < 0.01 * sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[2m]))
           ) or ( # rare
             count_over_time((sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[7m])) > 0)[8m:1m]) >= 8
+            and resets(max by (job, limiter) (redispatterns_ratelimit_errors_total{cause="redis"}
+              > bool redispatterns_ratelimit_errors_total{cause="redis"} offset 1m)[30m:1m]) >= 4
             unless sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[7m])) > 0
           ) or ( # hourly
             sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[1h])) > 0
             and sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[1h] offset 1h)) > 0
+            and count_over_time((sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[7m])) > 0
+              and sum by (job, limiter) (increase(redispatterns_ratelimit_errors_total{cause="redis"}[1h] offset 1h)) > 0)[1h:1m])
             unless sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[1h])) > 0
+            unless (
+              sum by (job, limiter) (increase(redispatterns_ratelimit_decisions_total{source=~"redis|prefetch"}[2h])) > 0
+              unless resets(max by (job, limiter) (redispatterns_ratelimit_errors_total{cause="redis"}
+                > bool redispatterns_ratelimit_errors_total{cause="redis"} offset 1m)[2h:1m]) >= 4
+            )
           )
         for: 3m
         labels:
@@ -60,12 +73,21 @@ groups:
             unless sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[2m]))
               < 0.01 * sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[2m]))
           ) or ( # rare
-            count_over_time((sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[7m])) > 0)[13m:1m]) >= 13
+            count_over_time((sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[7m])) > 0)[8m:1m]) >= 8
+            and resets(max by (job) (redispatterns_lock_events_total{event="failed"}
+              > bool redispatterns_lock_events_total{event="failed"} offset 1m)[30m:1m]) >= 4
             unless sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[7m])) > 0
           ) or ( # hourly
             sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h])) > 0
             and sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h] offset 1h)) > 0
+            and count_over_time((sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[7m])) > 0
+              and sum by (job) (increase(redispatterns_lock_events_total{event="failed"}[1h] offset 1h)) > 0)[1h:1m])
             unless sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired"}[1h])) > 0
+            unless (
+              sum by (job) (increase(redispatterns_lock_events_total{event=~"acquired|not_acquired|released"}[2h])) > 0
+              unless resets(max by (job) (redispatterns_lock_events_total{event="failed"}
+                > bool redispatterns_lock_events_total{event="failed"} offset 1m)[2h:1m]) >= 4
+            )
             unless sum by (job) (redispatterns_lock_events_total{event="acquired"})
               > sum by (job) (redispatterns_lock_events_total{event=~"released|lost"})
           )
@@ -77,8 +99,14 @@ groups:
           runbook_url: https://github.com/redispatterns/redispatterns/blob/main/docs/metrics.md#redispatternslocksunavailable
 
       - alert: RedispatternsSessionUpkeepFailing
+        # The longer window bridges the pauses of a job that runs every five minutes.
         expr: |
-          sum by (job) (increase(redispatterns_session_events_total{event="failed"}[7m])) > 0
+          (
+            sum by (job) (increase(redispatterns_session_events_total{event="failed"}[5m])) > 0
+            or sum by (job) (increase(redispatterns_session_events_total{event="failed"}[7m])) > 0
+            and resets(max by (job) (redispatterns_session_events_total{event="failed"}
+              > bool redispatterns_session_events_total{event="failed"} offset 1m)[30m:1m]) >= 4
+          )
           unless sum by (job) (increase(redispatterns_session_events_total{event="failed"}[7m]))
             < 0.1 * sum by (job) (increase(redispatterns_session_events_total{event=~"started|assigned|rotated|ended"}[7m]))
         for: 10m

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +20,7 @@ type scenario struct {
 	calls   func(minute int) (succeeded, failed int) // of each package
 	losses  bool                                     // whether each failure costs a lease
 	leads   bool                                     // whether one lease is held all the time
+	ignores string                                   // an alert that is not checked
 	firing  map[string]span
 }
 
@@ -50,15 +52,18 @@ func busy(failing, from, until int) func(int) (int, int) {
 	}
 }
 
-// twoFailovers returns the calls of a leader that fails to renew its lease twice, five minutes apart.
-func twoFailovers(minute int) (succeeded, failed int) {
-	switch minute {
-	case 0:
-		return 1, 0
-	case 20, 25:
-		return 0, 1
+// sporadic returns the calls of an idle service: one succeeds in each of the good minutes, and 20 fail in
+// each of the bad ones.
+func sporadic(good []int, bad ...int) func(int) (int, int) {
+	return func(minute int) (succeeded, failed int) {
+		switch {
+		case slices.Contains(good, minute):
+			return 1, 0
+		case slices.Contains(bad, minute):
+			return 0, 20
+		}
+		return 0, 0
 	}
-	return 0, 0
 }
 
 const (
@@ -73,23 +78,34 @@ var scenarios = []scenario{
 	{name: "a busy service with a trickle of errors", minutes: 130, calls: busy(5, 0, 130)},
 	{name: "a busy service in a failover", minutes: 90, calls: busy(30_000, 20, 21)},
 	{name: "a busy service in an outage", minutes: 90, calls: busy(60_000, 20, 50), losses: true, firing: map[string]span{
-		sessionsAlert: {23, 49}, limitsAlert: {23, 49}, locksAlert: {23, 49}, upkeepAlert: {30, 54}, lostAlert: {20, 57},
+		sessionsAlert: {23, 49}, limitsAlert: {23, 49}, locksAlert: {23, 49}, upkeepAlert: {30, 52}, lostAlert: {20, 57},
 	}},
 	{name: "a busy service with one of 20 shards down", minutes: 90, calls: busy(3000, 20, 50), firing: map[string]span{
-		sessionsAlert: {23, 49}, limitsAlert: {23, 49}, locksAlert: {23, 49}, upkeepAlert: {31, 53},
+		sessionsAlert: {23, 49}, limitsAlert: {23, 49}, locksAlert: {23, 49}, upkeepAlert: {31, 52},
 	}},
-	{name: "a job every 5 minutes in an outage", minutes: 130, calls: every(5, 20, 100), firing: map[string]span{
-		sessionsAlert: {35, 99}, limitsAlert: {30, 99}, locksAlert: {35, 99}, upkeepAlert: {30, 100},
+	// Whether the upkeep alert's window bridges exactly 5 minutes depends on the version of Prometheus.
+	{name: "a job every 5 minutes in an outage", minutes: 130, calls: every(5, 20, 100), ignores: upkeepAlert, firing: map[string]span{
+		sessionsAlert: {39, 99}, limitsAlert: {39, 99}, locksAlert: {39, 99},
+	}},
+	{name: "a job every 6 minutes in an outage", minutes: 90, calls: every(6, 18, 72), firing: map[string]span{
+		sessionsAlert: {40, 71}, limitsAlert: {40, 71}, locksAlert: {40, 71}, upkeepAlert: {47, 71},
 	}},
 	{name: "a job every 5 minutes that fails once", minutes: 90, calls: every(5, 20, 21)},
 	{name: "a job every 10 minutes in an outage", minutes: 150, calls: every(10, 20, 120), firing: map[string]span{
 		limitsAlert: {83, 119}, locksAlert: {83, 119},
 	}},
+	{name: "a job every 30 minutes in an outage", minutes: 200, calls: every(30, 60, 180), firing: map[string]span{
+		limitsAlert: {153, 179}, locksAlert: {153, 179},
+	}},
 	{name: "an hourly job in an outage", minutes: 320, calls: every(60, 120, 300), firing: map[string]span{
 		limitsAlert: {183, 299}, locksAlert: {183, 299},
 	}},
 	{name: "an hourly job that fails once", minutes: 260, calls: every(60, 120, 121)},
-	{name: "a leader in two failovers", minutes: 60, calls: twoFailovers, leads: true},
+	{name: "two failovers at night", minutes: 100, calls: sporadic(nil, 20, 26)},
+	{name: "three failovers at night", minutes: 110, calls: sporadic(nil, 20, 26, 32)},
+	{name: "three failovers at night that each span two minutes", minutes: 110, calls: sporadic(nil, 20, 21, 28, 29, 36, 37)},
+	{name: "two failovers an hour apart with a success between them", minutes: 160, calls: sporadic([]int{25}, 20, 90)},
+	{name: "a leader in three failovers", minutes: 110, calls: sporadic([]int{1}, 20, 25, 30), leads: true},
 	{name: "a leader with a failed renewal every hour", minutes: 260, calls: every(60, 1, 260), leads: true},
 }
 
@@ -163,7 +179,7 @@ func (s scenario) increases(minute int) map[string]int {
 func (s scenario) expectations() []object {
 	var all []object
 	for minute := range s.minutes + 1 {
-		samples, unchecked := []object{}, []string{}
+		samples, unchecked := []object{}, []string{s.ignores}
 		for alert, span := range s.firing {
 			switch {
 			case span.first <= minute && minute <= span.last:
