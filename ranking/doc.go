@@ -17,7 +17,7 @@
 // Scores are float64. Sums of fractions drift (0.1 + 0.2 is not 0.3), so count in whole numbers,
 // such as cents. They are exact up to 2^53.
 //
-// The guide shows a program for each common task:
+// The guide has a recipe for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/leaderboards.md
 //
 // # Large boards

@@ -249,6 +249,57 @@ func ExampleLeaderboard_GetMany() {
 	// 4. dave 20
 }
 
+// A nightly copy of the board tells each player's change of rank since yesterday.
+func ExampleLeaderboard_GetMany_rankChange() {
+	rdb := memredis.New() // in production: redispatterns.Connect
+	defer rdb.Close()
+	ctx := context.Background()
+	board, err := ranking.New(rdb, "game", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	yesterday, err := ranking.New(rdb, "game:yesterday", nil) // with the same Order and Ties
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := board.SetMany(ctx, map[string]float64{"alice": 30, "bob": 20, "carol": 10}); err != nil {
+		log.Fatal(err)
+	}
+
+	// Do this once a night. Beyond 500 members, pause the writers, or the copy can miss a player who scores.
+	if err := yesterday.Replace(ctx, board.All(ctx)); err != nil {
+		log.Fatal(err)
+	}
+	if err := board.IncrementMany(ctx, map[string]float64{"carol": 50, "dave": 25}); err != nil {
+		log.Fatal(err)
+	}
+
+	top, err := board.Top(ctx, 10)
+	if err != nil {
+		log.Fatal(err)
+	}
+	var members []string
+	for _, e := range top {
+		members = append(members, e.Member)
+	}
+	before, err := yesterday.GetMany(ctx, members...)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, e := range top {
+		change := "new" // GetMany omits unknown members
+		if i := slices.IndexFunc(before, func(old ranking.Entry) bool { return old.Member == e.Member }); i >= 0 {
+			change = fmt.Sprintf("%+d", before[i].Rank-e.Rank)
+		}
+		fmt.Printf("%d. %s (%s)\n", e.Rank, e.Member, change)
+	}
+	// Output:
+	// 1. carol (+2)
+	// 2. alice (-1)
+	// 3. dave (new)
+	// 4. bob (-2)
+}
+
 // Members are IDs, because a display name can change. One more round trip reads the names.
 func ExampleLeaderboard_Top() {
 	rdb := memredis.New() // in production: redispatterns.Connect
@@ -625,18 +676,18 @@ func ExampleWindows_Remove() {
 	// Output: 1. alice 10
 }
 
-// awardPrizes pays the top three of each of the last four weeks whose ranks are final. The Window must be
-// the one that was passed to NewWindows.
+// awardPrizes pays the top three of each week whose ranks are final and still kept. It names a week by the
+// ISO week of its first day. The Window must be the one that was passed to NewWindows.
 func awardPrizes(ctx context.Context, scores *ranking.Windows, weekly ranking.Window, now time.Time, pay func(week string, winners []ranking.Entry) error) error {
-	at := now.Add(-weekly.Late - 5*time.Minute) // wait for late scores
-	for range 4 {                               // as many weeks as are kept
-		end, _, err := scores.Bounds(ctx, ranking.Weekly, at) // the previous week ends when this one begins
+	final := now.Add(-weekly.Late - 5*time.Minute)   // wait for late scores
+	for at := final; final.Sub(at) <= weekly.Keep; { // the default Keep holds one week
+		nextWeek, _, err := scores.Bounds(ctx, ranking.Weekly, at)
 		if err != nil {
 			return err
 		}
-		at = end.Add(-1)
+		at = nextWeek.Add(-time.Nanosecond)
 		var winners []ranking.Entry
-		for e, err := range scores.BoardBefore(ranking.Weekly, end).All(ctx) {
+		for e, err := range scores.BoardBefore(ranking.Weekly, nextWeek).All(ctx) {
 			if err != nil {
 				return err
 			}
@@ -648,7 +699,8 @@ func awardPrizes(ctx context.Context, scores *ranking.Windows, weekly ranking.Wi
 		if len(winners) == 0 {
 			continue
 		}
-		year, week := end.AddDate(0, 0, -7).ISOWeek()
+		noon := nextWeek.Add(12*time.Hour - weekly.DayStart) // daylight saving cannot change its date
+		year, week := noon.AddDate(0, 0, -7).ISOWeek()
 		if err := pay(fmt.Sprintf("%d-W%02d", year, week), winners); err != nil {
 			return err
 		}
@@ -701,18 +753,25 @@ func ExampleWindows_BoardBefore() {
 	// prize 2 goes to bob
 }
 
+// A week in Tokyo begins on Monday at 05:00. It is Saturday noon there.
 func ExampleWindows_Bounds() {
 	rdb := memredis.New() // in production: redispatterns.Connect
 	defer rdb.Close()
-	scores, err := ranking.NewWindows(rdb, "quiz", []ranking.Window{{Period: ranking.Weekly, DayStart: 5 * time.Hour}}, nil)
+	ctx := context.Background()
+	tokyo, err := time.LoadLocation("Asia/Tokyo")
 	if err != nil {
 		log.Fatal(err)
 	}
-	now := time.Date(2026, time.March, 7, 12, 0, 0, 0, time.UTC)
-	_, end, err := scores.Bounds(context.Background(), ranking.Weekly, now)
+	weekly := ranking.Window{Period: ranking.Weekly, Location: tokyo, DayStart: 5 * time.Hour}
+	scores, err := ranking.NewWindows(rdb, "arcade", []ranking.Window{weekly}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("resets on", end.Format("Monday at 15:04"), "in", end.Sub(now))
-	// Output: resets on Monday at 05:00 in 41h0m0s
+	now := time.Date(2026, time.March, 7, 12, 0, 0, 0, tokyo) // in production: time.Now()
+	_, end, err := scores.Bounds(ctx, ranking.Weekly, now)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("resets in %.0f h, on %s\n", math.Ceil(end.Sub(now).Hours()), end.Format("Monday at 15:04 MST"))
+	// Output: resets in 41 h, on Monday at 05:00 JST
 }

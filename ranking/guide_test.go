@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,31 @@ func play(t *testing.T, scores *ranking.Windows, players ...string) {
 	for i, player := range players {
 		require.NoError(t, failure(scores.Increment(background, time.Now(), player, float64(100-i))))
 	}
+}
+
+func countdown(ctx context.Context, scores *ranking.Windows) (string, error) {
+	_, end, err := scores.Bounds(ctx, ranking.Weekly, time.Now())
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("resets in %.0f h", math.Ceil(time.Until(end).Hours())), nil
+}
+
+func TestCountdown(t *testing.T) {
+	t.Parallel()
+	tokyo := must(time.LoadLocation("Asia/Tokyo"))
+	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+		scores := newContest(t, s.Client(t), ranking.Window{Period: ranking.Weekly, Location: tokyo, DayStart: 5 * time.Hour})
+		time.Sleep(3 * time.Hour) // until noon in Tokyo
+		require.Equal(t, "resets in 41 h", must(countdown(background, scores)))
+		play(t, scores, "ann")
+		time.Sleep(41*time.Hour - time.Second)
+		require.Equal(t, "resets in 1 h", must(countdown(background, scores)))
+		require.Len(t, collect(t, scores.Board(ranking.Weekly)), 1)
+		time.Sleep(time.Second)
+		require.Equal(t, "resets in 168 h", must(countdown(background, scores)))
+		require.Empty(t, collect(t, scores.Board(ranking.Weekly)))
+	})
 }
 
 // A ledger is a table with a unique column for the week.
@@ -221,7 +247,8 @@ func mergeLastSeven(ctx context.Context, scores *ranking.Windows, lastSeven *ran
 		if err != nil {
 			return err
 		}
-		days, at = append(days, scores.BoardBefore(ranking.Daily, end)), begin.Add(-1)
+		days = append(days, scores.BoardBefore(ranking.Daily, end))
+		at = begin.Add(-time.Nanosecond)
 	}
 	return lastSeven.Merge(ctx, ranking.Sum, days...)
 }
