@@ -22,7 +22,8 @@ import (
 )
 
 // TestRandomFaults lets several processes use the same locks in virtual time, while requests and
-// messages get lost and processes die. Each seed is another run. REDISPATTERNS_SEED repeats one.
+// messages get lost and processes die. Afterwards the survivors must hand a lock over without delay.
+// Each seed is another run. REDISPATTERNS_SEED repeats one.
 func TestRandomFaults(t *testing.T) { redistest.Seeds(t, runWorld) }
 
 // A world has the processes of one run, and what they believe to hold.
@@ -36,7 +37,7 @@ type world struct {
 	callers sync.WaitGroup
 
 	mu        sync.Mutex
-	processes []*process // that live
+	processes []*process // that live; only runWorld changes them
 	started   int
 	beliefs   []*belief
 	fences    map[string]int64 // the greatest fence of each mutex
@@ -106,14 +107,21 @@ func runWorld(t *testing.T, s *redistest.Server, seed uint64) {
 	for range 3 {
 		w.start(random)
 	}
-	for range 15 {
+	const steps = 15
+	crowdAt := random.IntN(steps)
+	for step := range steps {
 		time.Sleep(time.Duration(random.IntN(int(2 * time.Second))))
+		if step == crowdAt {
+			w.startCrowd(random)
+		}
 		i := random.IntN(len(w.processes))
 		switch p := w.processes[i]; random.IntN(4) {
 		case 0:
 			p.dead.Store(true)
 			_ = p.locks.Close()
+			w.mu.Lock()
 			w.processes = slices.Delete(w.processes, i, i+1)
+			w.mu.Unlock()
 			w.start(random)
 		case 1:
 			p.cutOff.Store(true)
@@ -136,6 +144,7 @@ func runWorld(t *testing.T, s *redistest.Server, seed uint64) {
 	case <-time.After(time.Minute):
 		t.Fatal("a call still waits a minute after the last fault")
 	}
+	w.checkHandOvers(random)
 	for _, p := range w.processes {
 		for _, name := range mutexes {
 			lease, err := p.locks.Mutex(name).Lock(short(t, longTTL+5*time.Second))
@@ -188,7 +197,9 @@ func (w *world) start(random *rand.Rand) {
 	}
 	p.locks, err = lock.New(p, opts)
 	require.NoError(w.t, err)
+	w.mu.Lock()
 	w.processes = append(w.processes, p)
+	w.mu.Unlock()
 	for i := range 4 {
 		random := rand.New(rand.NewPCG(seed, uint64(i)))
 		w.callers.Go(func() {
@@ -199,7 +210,14 @@ func (w *world) start(random *rand.Rand) {
 	}
 }
 
-// call acquires a random lock, holds it for a while and releases it.
+// anyProcess returns a random process that lives.
+func (w *world) anyProcess(random *rand.Rand) *process {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.processes[random.IntN(len(w.processes))]
+}
+
+// call acquires a random lock, holds it for a while, and releases or transfers it.
 func (w *world) call(p *process, random *rand.Rand) {
 	ctx, patience := ctx, time.Hour
 	switch random.IntN(6) {
@@ -256,6 +274,34 @@ func (w *world) call(p *process, random *rand.Rand) {
 			w.t.Errorf("%s was acquired with %v of %v", lease.Name(), left, longTTL)
 		}
 	}
+	w.work(ctx, p, lease, name, beliefs, random)
+	if lease.Token() != "" && beliefs[0].permits == 0 && random.IntN(3) == 0 {
+		w.transfer(ctx, lease.Token(), name, random)
+	}
+	_ = lease.Release(ctx)
+}
+
+// transfer lets any process release or adopt a mutex by its token. After a failure it tries once more.
+func (w *world) transfer(ctx context.Context, token, name string, random *rand.Rand) {
+	p := w.anyProcess(random)
+	m := p.locks.Mutex(name)
+	for range 2 {
+		if random.IntN(3) == 0 {
+			if m.Release(ctx, token) == nil {
+				return
+			}
+		} else if lease, err := m.Adopt(ctx, token); err == nil {
+			w.work(ctx, p, lease, name, []*belief{{lock: name}}, random)
+			_ = lease.Release(ctx)
+			return
+		}
+	}
+}
+
+// work uses a lease for a while.
+func (w *world) work(ctx context.Context, p *process, lease *lock.Lease, name string, beliefs []*belief, random *rand.Rand) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	ctx = lease.Context(ctx)
 	w.believe(p, ctx, beliefs)
 	for range random.IntN(4) {
@@ -269,7 +315,6 @@ func (w *world) call(p *process, random *rand.Rand) {
 		w.checkOwner(ctx, p, lease, name)
 	}
 	w.forget(beliefs)
-	_ = lease.Release(ctx)
 }
 
 // believe adds the beliefs of a new holder, and fails the test if another holder contradicts them.
