@@ -23,6 +23,9 @@
 // be in flight. If that would do harm, send a fencing token ([Lease.Fence]) with each
 // write and have the database reject lower numbers.
 //
-// The guide shows a program for each common task:
+// Apart from such failures, two holders are impossible. In the source, acquire.go gives the
+// argument, and queue.go the five steps by which a lock passes to a waiter.
+//
+// The guide has a recipe for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/locks.md
 package lock

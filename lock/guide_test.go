@@ -4,6 +4,7 @@ package lock_test
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -387,24 +388,43 @@ func TestGuideStatus(t *testing.T) {
 	})
 }
 
+func cachedPrice(
+	ctx context.Context, locks *lock.Locker, productID string, queryPrice func(context.Context, string) ([]byte, error),
+) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	price, _, err := locks.Once("price", time.Minute).Result(ctx, productID, func(ctx context.Context) ([]byte, error) {
+		price, err := queryPrice(ctx, productID)
+		if errors.Is(err, sql.ErrNoRows) {
+			return []byte("null"), nil // "not found" is cached too
+		}
+		return price, err
+	})
+
+	return price, err
+}
+
 func TestGuideCacheStampede(t *testing.T) {
 	t.Parallel()
 	virtual(t, nil, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
 		var queries atomic.Int32
-		queryPrice := func(context.Context) ([]byte, error) {
-			time.Sleep(time.Second)
-			return fmt.Append(nil, queries.Add(1)), nil
+		queryPrice := func(ctx context.Context, productID string) ([]byte, error) {
+			n := queries.Add(1)
+			select {
+			case <-time.After(2 * time.Second):
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+			return fmt.Append(nil, n), map[string]error{"unknown": sql.ErrNoRows, "failing": errMine}[productID]
 		}
-		stampede := func(want string) {
+		// stampede requires that 20 callers on two servers get the price, or an error if want is empty.
+		stampede := func(productID, want string) {
 			var callers sync.WaitGroup
 			for _, locks := range []*lock.Locker{locks, newLocker(t, s.Client(t), nil)} {
 				for range 10 {
 					callers.Go(func() {
-						const productID = "42"
-
-						price, _, err := locks.Once("price", time.Minute).Result(ctx, productID, queryPrice)
-
-						if err != nil || string(price) != want {
+						price, err := cachedPrice(ctx, locks, productID, queryPrice)
+						if string(price) != want || (err != nil) != (want == "") {
 							t.Errorf("got %q and %v, want %q", price, err, want)
 						}
 					})
@@ -412,11 +432,18 @@ func TestGuideCacheStampede(t *testing.T) {
 			}
 			callers.Wait()
 		}
-		stampede("1")
-		stampede("1")
+		stampede("42", "1")
+		stampede("42", "1")
 		redistest.Sleep(time.Minute)
-		stampede("2")
+		stampede("42", "2")
 		require.NoError(t, locks.Once("price", time.Minute).Forget(ctx, "42"))
-		stampede("3")
+		stampede("42", "3")
+
+		stampede("unknown", "null")
+		require.EqualValues(t, 4, queries.Load(), "one query finds nothing for all")
+
+		began := time.Now()
+		stampede("failing", "")
+		require.InDelta(t, 3*time.Second, time.Since(began), float64(100*time.Millisecond), "not 20 queries in a row")
 	})
 }

@@ -23,7 +23,7 @@ const (
 
 // A poll is one request that adds waiters to the queue in Redis, or keeps them there.
 type poll struct {
-	number   int
+	number   int // sequence number within its queue; a hand-over message repeats it
 	waiters  []*waiter
 	periodic bool // includes all waiters and probes PUBLISH; other polls include only new waiters
 	sent     time.Time
@@ -42,7 +42,7 @@ func (q *queue) pollIfDue() {
 	periodic := !now.Before(q.due)
 	var waiters []*waiter
 	for w := range q.queuedInRedis() {
-		if periodic || w.lastPoll == 0 {
+		if periodic || w.lastPollNumber == 0 {
 			waiters = append(waiters, w)
 		}
 	}
@@ -56,10 +56,10 @@ func (q *queue) pollIfDue() {
 	q.lastSent++
 	q.polling = true
 	for _, w := range waiters {
-		if w.firstPoll == 0 {
-			w.firstPoll = q.lastSent
+		if w.firstPollNumber == 0 {
+			w.firstPollNumber = q.lastSent
 		}
-		w.lastPoll, w.polled = q.lastSent, now
+		w.lastPollNumber, w.polled = q.lastSent, now
 	}
 	p := poll{number: q.lastSent, waiters: waiters, periodic: periodic, sent: now}
 	l.run(func() { q.send(p) })
@@ -144,9 +144,10 @@ func (q *queue) applyReply(p poll, reply pollReply) {
 // nothing, and each hand-over on the healthy ones would wait for a periodic poll.
 func (q *queue) checkForMissedMessage(w *waiter, p poll) {
 	l, now := q.spec.locker, time.Now()
-	wasQueued := w.firstPoll <= q.lastSucceeded && q.lastSucceeded == p.number-1
+	// A message was due only if the poll before p succeeded, and w was in the queue in Redis by then.
+	messageWasDue := q.lastSucceeded == p.number-1 && w.firstPollNumber <= q.lastSucceeded
 	mayHaveExpired := !q.mayExpire.IsZero() && !now.Before(q.mayExpire) // then the poll itself admitted w
-	if l.subscribed.Load() && wasQueued && !mayHaveExpired && l.lastMessage.Before(q.succeeded) {
+	if l.subscribed.Load() && messageWasDue && !mayHaveExpired && l.lastMessage.Before(q.succeeded) {
 		l.fallbackUntil = now.Add(fallbackTime)
 	}
 }

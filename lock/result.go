@@ -14,6 +14,10 @@ import (
 //
 // Result can replay the response to an idempotency key, or prevent a cache stampede.
 //
+// Unlike singleflight, Result does not share an error. If fn fails, the waiting callers call
+// it one after another. So give ctx a deadline, and return an expected answer such as "not
+// found" as a result, not as an error.
+//
 // A result above 1 MiB is not stored: the work counts as done, and every caller gets an
 // error. If fn succeeds but Redis fails or another process has taken over ([ErrLost]), other
 // callers may get a different result. Result then returns an error, and called is true.

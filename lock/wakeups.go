@@ -65,6 +65,9 @@ func (l *Locker) resync(listening context.Context) {
 // new word, because earlier releases must still understand the message.
 const byTokenSuffix = " by token"
 
+// workDoneWord is the word of the message that the work of a Once is done. It asks waiters to send a poll.
+const workDoneWord = "poll"
+
 // handleMessage applies a message from a script. A message consists of a word, a token of this Locker and
 // a lock key. The words are:
 //
@@ -99,7 +102,7 @@ func (l *Locker) handleMessage(message string) {
 		a.lose(lossByToken)
 	case a != nil && word == "lost":
 		a.lose(lossForced)
-	case a == nil && word != "lost" && word != "poll": // the token holds a lock that no caller wants
+	case a == nil && word != "lost" && word != workDoneWord: // the token holds a lock that no caller wants
 		s := &lockSpec{locker: l, ttl: l.opts.TTL}
 		s.setKeys(l.opts.Prefix, strings.TrimPrefix(key, l.opts.Prefix))
 		s.releaseLater(l.closing, releaseOnce, rediscall.Secret(token))
@@ -112,9 +115,9 @@ func (w *waiter) handleMessage(word string) {
 	case "lost":
 		w.lost = time.Now()
 		w.queue.pollNow()
-	case "poll":
+	case workDoneWord:
 		w.queue.pollNow()
-	case strconv.Itoa(w.lastPoll): // after a message for an older poll, the reply to the latest one decides
+	case strconv.Itoa(w.lastPollNumber): // after a message for an older poll, the reply to the latest one decides
 		w.accept(w.polled)
 	}
 }

@@ -86,9 +86,10 @@ end
 local function drop(token)
   if not holds(token) then return false end
   if shared() then
-    local latest = redis.call('ZRANGE', holders, '-2', '-1', 'WITHSCORES')
-    local others_expire = latest[#latest - 1] == token and latest[#latest - 2] or latest[#latest]
-    if #latest == 4 and tonumber(others_expire) > now then
+    -- The lock must last until the last of the other holders expires, which is one of the last two in the set.
+    local _, earlier_expiry, last_holder, last_expiry = unpack(redis.call('ZRANGE', holders, '-2', '-1', 'WITHSCORES'))
+    local others_expire = last_holder == token and earlier_expiry or last_expiry -- nil if token is the only holder
+    if others_expire and tonumber(others_expire) > now then
       redis.call('ZREM', holders, token)
       redis.call('ZREMRANGEBYSCORE', holders, '-inf', now)
       redis.call('PEXPIREAT', lock, others_expire)
