@@ -55,6 +55,15 @@ func TestReport(t *testing.T) {
 	} {
 		require.Contains(t, report, "\n"+title)
 	}
+	require.Regexp(t, `\n\| fixed window, 200 keys( \| [\d.]+){4} \|`, report, "also with Batch and auto-pipelined")
+	page, err := os.ReadFile("../../../docs/performance.md")
+	require.NoError(t, err)
+	_, summary, _ := strings.Cut(report, "\n## summary\n")
+	for line := range strings.Lines(summary) {
+		if strings.HasPrefix(line, "| Throughput |") || strings.HasPrefix(line, "| Lock |") {
+			require.Contains(t, string(page), line, "the page's tables are copies of the summary")
+		}
+	}
 	for line := range strings.Lines(report) {
 		if _, failure, found := strings.Cut(line, "first error: "); found {
 			// A limiter can reach its Timeout on a busy machine. There may be no other errors.

@@ -42,8 +42,11 @@ func (r *Run) rateLimit() error {
 	}
 
 	// A fixed window runs a script instead of INCRBY for a new counter, and for a key that the process
-	// does not remember. These tables have many of each.
-	fixed := without(Windows, func(name string) bool { return ours(name) && !strings.HasPrefix(name, Ours+" FixedWindow") })
+	// does not remember. The first table has many new counters, and the second many keys to remember.
+	// All limiters of a process share that memory, so DenyCache, which has nothing to do here, is left out.
+	fixed := without(Windows, func(name string) bool {
+		return ours(name) && (!strings.HasPrefix(name, Ours+" FixedWindow") || strings.HasSuffix(name, "DenyCache"))
+	})
 	for _, c := range r.Workers {
 		if err := r.limiterAllow("ratelimit/window of a second", fixed, c, 1, time.Second); err != nil {
 			return err

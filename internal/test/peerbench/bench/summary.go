@@ -25,6 +25,7 @@ type handoffResult struct {
 type headline struct {
 	title, table, contender string
 	charted                 bool
+	sized                   bool // The number of keys, with which the table's title ends, is added to title.
 	scripted                bool // The call runs a script, so Batch is compared with PipelinedScript and not with INCR.
 }
 
@@ -33,7 +34,7 @@ var headlines = []headline{
 	{title: "lock and release", table: "lock/uncontended", contender: Ours, charted: true},
 	{title: "fixed window", table: "ratelimit/window: allow", contender: Ours + " FixedWindow", charted: true},
 	{title: "fixed window of a second", table: "ratelimit/window of a second: allow", contender: Ours + " FixedWindow"},
-	{title: "fixed window, many keys", table: "ratelimit/window with many keys", contender: Ours + " FixedWindow", scripted: true},
+	{title: "fixed window", table: "ratelimit/window with many keys", contender: Ours + " FixedWindow", sized: true},
 	{title: "anchored window", table: "ratelimit/window: allow", contender: Ours + " AnchoredWindow", scripted: true},
 	{title: "sliding window", table: "ratelimit/window: allow", contender: Ours + " SlidingWindow", charted: true, scripted: true},
 	{title: "sliding counter", table: "ratelimit/window: allow", contender: Ours + " SlidingCounter", scripted: true},
@@ -67,9 +68,14 @@ func (p *Report) levels() (levels []int) {
 func (p *Report) comparisons(workers int) (all []comparison) {
 	for _, h := range headlines {
 		i := slices.IndexFunc(p.results, func(r result) bool { return r.workers == workers && strings.HasPrefix(r.what, h.table) })
-		if i >= 0 {
-			all = append(all, compare(h, p.results[i].rows))
+		if i < 0 {
+			continue
 		}
+		r := p.results[i]
+		if h.sized {
+			h.title += r.what[strings.LastIndex(r.what, ","):]
+		}
+		all = append(all, compare(h, r.rows))
 	}
 	return all
 }
@@ -108,13 +114,13 @@ func goroutines(n int) string {
 	return fmt.Sprintf("%d goroutines", n)
 }
 
-// Summary writes the tables of docs/performance.md.
+// Summary writes the tables of throughput and hand-over as docs/performance.md has them, and one of costs.
 func (p *Report) Summary() {
 	p.Section("summary")
 	for _, workers := range p.levels() {
 		if all := p.comparisons(workers); len(all) > 0 {
 			p.Title(goroutines(workers))
-			p.throughput(all)
+			p.throughput(all, workers)
 			p.Text("")
 			p.costs(all)
 		}
@@ -124,29 +130,42 @@ func (p *Report) Summary() {
 	}
 	p.Title("Lock hand-over")
 	var lines [][]string
-	for _, h := range p.handoffs {
-		lines = append(lines, []string{
-			label(h.name, h.ref), fmt.Sprintf("%.2f", h.p50), orDash("%.1f", h.vsFloor), fmt.Sprintf("%.2f", h.p99), h.fairness,
-		})
+	for _, h := range slices.SortedFunc(slices.Values(p.handoffs), func(a, b handoffResult) int { return cmp.Compare(a.p50, b.p50) }) {
+		if strings.HasSuffix(h.fairness, "/0") {
+			h.fairness = "one starved"
+		}
+		lines = append(lines, []string{label(h.name, h.ref), fmt.Sprintf("%.2f", h.p50), fmt.Sprintf("%.2f", h.p99), h.fairness})
 	}
-	p.Table([]string{"Lock", "p50 ms", "p50 / BLPOP", "p99 ms", "most / fewest turns"}, lines)
+	p.Table([]string{"Lock", "p50 ms", "p99 ms", "most / fewest turns"}, lines)
 }
 
-func (p *Report) throughput(all []comparison) {
+func (p *Report) throughput(all []comparison, workers int) {
+	head := []string{"Throughput", Ours, "without `ContextTimeoutEnabled`"}
+	if workers > 1 { // one goroutine has no calls that could share a round trip
+		head = append(head, "with `Batch`", "by hand, auto-pipelined")
+	}
 	var lines [][]string
 	for _, c := range all {
-		var peers []string
-		for _, peer := range c.peers {
-			peers = append(peers, fmt.Sprintf("%s %.2f", library(peer.name), peer.ratio))
+		line := []string{c.title, orDash("%.2f", c.plain.ratio), orDash("%.2f", c.newClient.ratio)}
+		if workers > 1 {
+			line = append(line, orDash("%.1f", c.batched.ratio), orDash("%.1f", c.pipelined.ratio))
 		}
-		lines = append(lines, []string{
-			c.title, fmt.Sprintf("%.0f", c.hand.med.rate), orDash("%.2f", c.plain.ratio), orDash("%.2f", c.newClient.ratio),
-			orDash("%.1f", c.batched.ratio), orDash("%.1f", c.pipelined.ratio), cmp.Or(strings.Join(peers, ", "), "-"),
-		})
+		lines = append(lines, append(line, c.fastestPeers()))
 	}
-	p.Table([]string{
-		"Throughput", "by hand, calls/s", Ours, "without ContextTimeoutEnabled", "with Batch", "by hand, auto-pipelined", "other libraries",
-	}, lines)
+	p.Table(append(head, "fastest other library"), lines)
+}
+
+// fastestPeers names the fastest other library. If that one pipelines, as Batch does, the next follows,
+// up to the first that does not.
+func (c comparison) fastestPeers() string {
+	var peers []string
+	for _, peer := range c.peers {
+		peers = append(peers, fmt.Sprintf("%s %.2f", library(peer.name), peer.ratio))
+		if !peer.merges {
+			break
+		}
+	}
+	return cmp.Or(strings.Join(peers, ", "), "-")
 }
 
 func (p *Report) costs(all []comparison) {
@@ -155,8 +174,8 @@ func (p *Report) costs(all []comparison) {
 	for _, c := range all {
 		lines = append(lines, []string{
 			c.title, cpu(c.hand), cpu(c.plain), cpu(c.batched), orDash("%.2f", c.batched.cpuRatio),
-			orDash("%.2f", c.plain.med.reads), orDash("%.2f", c.batched.med.reads),
+			orDash("%.2f", c.plain.med.reads), orDash("%.2f", c.batched.med.reads), fmt.Sprintf("%.0f", c.hand.med.rate),
 		})
 	}
-	p.Table([]string{"CPU µs per call", "by hand", Ours, "with Batch", "Batch / by hand", "round trips", "with Batch"}, lines)
+	p.Table([]string{"CPU µs per call", "by hand", Ours, "with Batch", "Batch / by hand", "round trips", "with Batch", "calls/s by hand"}, lines)
 }
