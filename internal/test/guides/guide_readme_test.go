@@ -26,34 +26,40 @@ func limitAPI(t *testing.T, redisURL string, mux *http.ServeMux, api http.Handle
 	if err != nil {
 		return err
 	}
-	limiter, err := ratelimit.NewTokenBucket(rdb, "api", ratelimit.PerHour(100), nil)
+	limiter, err := ratelimit.NewSlidingWindow(rdb, "api", ratelimit.PerHour(100), nil)
 	if err != nil {
 		return err
 	}
 	limited := limiter.Middleware(ratelimit.ClientIP(), nil)
-	mux.Handle("/api/", limited(api)) // above the limit: 429 with Retry-After
+	mux.Handle("/api/", limited(api)) // at most 100 requests per IP address in any hour, then 429
 	t.Cleanup(func() { _ = rdb.Close() })
 	return nil
 }
 
 func TestLimitAPI(t *testing.T) {
 	mux, api := http.NewServeMux(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	require.NoError(t, limitAPI(t, redistest.Mini(t).Mini.Addr(), mux, api))
-	allowed := 0
-	var response *httptest.ResponseRecorder
-	for range 110 { // with room for calls that time out on a busy machine
-		response = httptest.NewRecorder()
-		mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/api/orders", nil))
-		if response.Code == http.StatusTooManyRequests {
-			break
+	server, start := redistest.Mini(t).Mini, time.Date(2026, time.March, 7, 12, 30, 0, 0, time.UTC)
+	require.NoError(t, limitAPI(t, server.Addr(), mux, api))
+	allowedAfter := func(d time.Duration, address string) (allowed int) {
+		server.SetTime(start.Add(d))
+		for range 110 { // with room for calls that time out on a busy machine
+			request, response := httptest.NewRequest(http.MethodGet, "/api/orders", nil), httptest.NewRecorder()
+			request.RemoteAddr = address + ":1234"
+			mux.ServeHTTP(response, request)
+			switch response.Code {
+			case http.StatusOK:
+				allowed++
+			case http.StatusTooManyRequests:
+				require.NotEmpty(t, response.Header().Get("Retry-After"))
+				return allowed
+			}
 		}
-		if response.Code == http.StatusOK {
-			allowed++
-		}
+		require.Fail(t, "no request was denied")
+		return allowed
 	}
-	require.InDelta(t, 98, allowed, 2)
-	require.Equal(t, http.StatusTooManyRequests, response.Code)
-	require.NotEmpty(t, response.Header().Get("Retry-After"))
+	require.InDelta(t, 98, allowedAfter(0, "192.0.2.1"), 2)
+	require.Zero(t, allowedAfter(time.Hour-time.Second, "192.0.2.1"), "neither a refill nor a new hour of the clock allows more")
+	require.InDelta(t, 98, allowedAfter(time.Hour-time.Second, "192.0.2.2"), 2)
 }
 
 func score(ctx context.Context, board *ranking.Leaderboard) error {
