@@ -21,6 +21,9 @@
 // a client uses WATCH or waits in a blocking command. The same applies permanently once a client has
 // used a database other than 0 or the TTL of a hash field.
 //
+// Each rank sorts the whole leaderboard, and every write of a score returns a rank. So keep the boards
+// of tests at a few thousand members.
+//
 // [miniredis]: https://pkg.go.dev/github.com/alicebob/miniredis/v2
 package memredis
 

@@ -66,7 +66,7 @@ func jobs(t testing.TB, c *redis.Client, n int) []job {
 	}
 }
 
-// BenchmarkScale prints the tables of docs/performance.md. Run it with -benchtime 1x.
+// BenchmarkScale prints the tables of BENCHMARKS.md. Run it with -benchtime 1x.
 func BenchmarkScale(b *testing.B) {
 	n := redistest.ScaleMembers(b)
 	s, _ := redistest.Own(b, "--slowlog-log-slower-than", "1000", "--slowlog-max-len", "100000")

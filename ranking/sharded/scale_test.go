@@ -11,7 +11,7 @@ import (
 	"github.com/redispatterns/redispatterns/internal/redistest"
 )
 
-// BenchmarkScale prints a table of docs/performance.md. Run it with -benchtime 1x.
+// BenchmarkScale prints a table of ../BENCHMARKS.md. Run it with -benchtime 1x.
 func BenchmarkScale(b *testing.B) {
 	c := redistest.ThreeMasters(b).Client(b, func(o *redis.ClusterOptions) { o.ContextTimeoutEnabled = true })
 	sizes, boards := []int{1000, redistest.ScaleMembers(b)}, []*Leaderboard{newBoard(b, c, 3, nil), newBoard(b, c, 3, nil)}
