@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/redispatterns/redispatterns/ratelimit/internal/meter"
@@ -11,14 +10,35 @@ import (
 // This file decides when the head of a line asks again after a denial.
 //
 // If the next free slot is beyond meter.Horizon, the heads of all processes wait for the same slot, and
-// the first to ask for it gets it. Each head asks its askAhead before the slot, and every denial adds
-// askAheadStep to that. So the head that has lost most often asks first, and no process starves because
-// it is further from Redis. After 19 denials askAhead can grow no more, and chance decides among such heads.
+// the first to ask for it gets it. Each head asks its askAhead before the slot, which grows with every
+// slot that it loses. So the head that has lost most often asks first, and no process starves because
+// it is further from Redis.
+//
+// No slot can be reserved before meter.Horizon. If askAhead stopped there, all heads that had reached
+// it would ask at once, and the closest process would always win. So the steps shrink instead:
+//
+//	lost slots  0    1      2    ...  10   20     50   100
+//	askAhead    50s  50.5s  51s  ...  55s  57.5s  59s  59.5s
+//
+// Such steps can be smaller than the differences in latency, so each head also allows for its own round trip.
 const (
 	initialAskAhead = 50 * time.Second
 	askAheadStep    = 500 * time.Millisecond // more than the usual difference in latency between processes
-	maxAskAhead     = meter.Horizon - askAheadStep
+	fullSteps       = 10                     // lost slots after which the steps shrink
 )
+
+// askAhead returns how long before a distant slot the waiter asks for it.
+func (w *waiter) askAhead() time.Duration {
+	lost := time.Duration(w.lostSlots)
+	switch {
+	case !w.takesReservations():
+		return 0
+	case lost <= fullSteps:
+		return initialAskAhead + lost*askAheadStep
+	}
+	const room = meter.Horizon - initialAskAhead - fullSteps*askAheadStep
+	return meter.Horizon - room*fullSteps/lost
+}
 
 // recheckInterval is how often a sleeping head checks whether the key was reset or its limit raised.
 const recheckInterval = 30 * time.Second
@@ -26,7 +46,9 @@ const recheckInterval = 30 * time.Second
 // sleepAsHead sleeps after a denial until it is worth asking again.
 func (w *waiter) sleepAsHead(ctx context.Context, denied *attempt) {
 	var watchUntil time.Time
-	if !denied.req.ShortWaitOnly { // Otherwise it may be the line's rule that has denied, and not the limit.
+	// A request with ShortWaitOnly is also denied if the slot is merely beyond reserveAhead. That only means
+	// that the line already has its one long reservation, so it is not reported as a denial by the limit.
+	if !denied.req.ShortWaitOnly {
 		w.observe(ctx, denied)
 		isBehindReservedWindows := w.isSingleFixedWindow(denied.result.Source) && denied.result.RetryAfter > denied.req.Limits[0].Per
 		if isBehindReservedWindows { // Their waiters can cancel and free them until they are due.
@@ -36,7 +58,7 @@ func (w *waiter) sleepAsHead(ctx context.Context, denied *attempt) {
 	w.sleepAndRecheck(ctx, time.Now().Add(w.planRetry(denied)), watchUntil)
 }
 
-// planRetry returns how long the head sleeps after a denial. It raises askAhead if the slot was too distant.
+// planRetry returns how long the head sleeps after a denial. A slot that was too distant counts as lost.
 func (w *waiter) planRetry(denied *attempt) time.Duration {
 	untilSlot, reserveAhead := denied.result.RetryAfter, w.reserveAhead(denied.result.Source)
 	switch {
@@ -48,8 +70,9 @@ func (w *waiter) planRetry(denied *attempt) time.Duration {
 		// whose limit was lowered.
 		return untilSlot
 	}
-	w.askAhead = min(w.askAhead+askAheadStep, maxAskAhead-rand.N(askAheadStep/2))
-	return untilSlot - w.askAhead
+	w.lostSlots++
+	roundTrip := time.Since(denied.began)
+	return untilSlot - w.askAhead() - roundTrip
 }
 
 // sleepAndRecheck sleeps until retryAt. It returns earlier if ctx ends, the line wakes the waiter, the
@@ -75,7 +98,7 @@ func (w *waiter) sleepAndRecheck(ctx context.Context, retryAt, watchUntil time.T
 		if err != nil || r.Source == FromFailurePolicy {
 			continue // Redis may be back by retryAt.
 		}
-		if earlier := time.Now().Add(r.RetryAfter - w.askAhead); earlier.Before(retryAt) {
+		if earlier := time.Now().Add(r.RetryAfter - w.askAhead()); earlier.Before(retryAt) {
 			retryAt = earlier
 		}
 	}

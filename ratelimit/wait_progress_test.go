@@ -2,6 +2,7 @@ package ratelimit_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -210,5 +211,47 @@ func TestIdleWorkDoesNotGrowWithTheWaiters(t *testing.T) {
 		few := idleWork(build, 2)
 		require.Positive(t, few.sleeps)
 		require.Equal(t, few, idleWork(build, 20))
+	}
+}
+
+// Thirty processes share one event every 20 seconds, so most of their heads wait beyond the horizon and
+// lose more slots than askAhead has full steps. Every third process is further from Redis.
+func TestManyProcessesTakeTurns(t *testing.T) {
+	t.Parallel()
+	const processes, per = 30, 20 * time.Second
+	for _, test := range []struct {
+		algorithm string
+		further   time.Duration
+		isSlow    bool
+	}{
+		{"token bucket", 2 * time.Millisecond, false},
+		{"token bucket", 400 * time.Millisecond, true},
+		{"sliding window", 100 * time.Millisecond, true},
+	} {
+		t.Run(fmt.Sprint(test.algorithm, "/", test.further), func(t *testing.T) {
+			t.Parallel()
+			if test.isSlow {
+				redistest.Slow(t)
+			}
+			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
+				var all [processes]*busyProcess
+				for i := range all {
+					all[i] = startBusyProcess(t, s, algorithms[test.algorithm], ratelimit.Limit{Events: 1, Per: per}, 1)
+					latency := time.Millisecond
+					if i%3 == 0 {
+						latency += test.further
+					}
+					all[i].network.SetLatency(latency)
+				}
+				redistest.Sleep(processes * per)
+				for _, p := range all {
+					p.served.Store(0)
+				}
+				redistest.Sleep((processes + 5) * per)
+				for i, p := range all {
+					require.Contains(t, []int64{1, 2}, p.served.Load(), "turns of process %d in one round", i)
+				}
+			})
+		})
 	}
 }

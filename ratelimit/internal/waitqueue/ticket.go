@@ -112,8 +112,11 @@ func (t *Ticket) NoteReservation(wait, reserveAhead time.Duration) {
 }
 
 // NoteNextFreeSlot records that Redis denied a request of the given turn, and has a free slot after wait.
-// The line cannot have a reservation beyond that slot, whatever it assumed after a lost reply. Without
-// this correction, it would leave every slot to other processes until the assumed one was due.
+//
+// After a lost reply, the line assumes that it has reserved the most distant slot that it asked for. But
+// Redis gives out slots in order, so every real reservation is due before the next free slot. If that
+// slot is earlier than the assumed one, the line may reserve again sooner. Without this correction, it
+// would leave every slot to other processes until the assumed one was due.
 func (t *Ticket) NoteNextFreeSlot(turn Turn, wait, reserveAhead time.Duration) {
 	t.queue.mu.Lock()
 	defer t.queue.mu.Unlock()
