@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"net/http"
 	"slices"
@@ -88,13 +89,30 @@ func (r *RuleResult) isTighterThan(other *RuleResult) bool {
 	) > 0
 }
 
-// extendRetryAfter makes Retry-After cover every limit that the RateLimit field reports as used up.
+// hiddenWaitKey is the context key of the longest time for which a middleware with NoHeaders is used up.
+type hiddenWaitKey struct{}
+
+func hiddenWait(ctx context.Context) time.Duration {
+	wait, _ := ctx.Value(hiddenWaitKey{}).(time.Duration)
+	return wait
+}
+
+// withHiddenLimit passes a limit that r has used up on to inner middleware, which cannot read it from
+// the headers.
+func withHiddenLimit(ctx context.Context, r Result) context.Context {
+	if r.Remaining > 0 || r.Source == FromFailurePolicy {
+		return ctx
+	}
+	return context.WithValue(ctx, hiddenWaitKey{}, max(r.more, hiddenWait(ctx)))
+}
+
+// extendRetryAfter makes Retry-After cover every limit that the RateLimit field or ctx reports as used up.
 // A request that an inner middleware denies may have taken the last event of an outer one.
-func extendRetryAfter(h http.Header, r Result) {
+func extendRetryAfter(ctx context.Context, h http.Header, r Result) {
 	if r.RetryAfter == Never {
 		return
 	}
-	wait := seconds(r.RetryAfter)
+	wait := seconds(max(r.RetryAfter, hiddenWait(ctx)))
 	for _, line := range h[limitField] {
 		for _, item := range splitList(line) {
 			wait = max(wait, usedUpFor(item))

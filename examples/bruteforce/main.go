@@ -47,7 +47,9 @@ func newServer(rdb redis.UniversalClient, checkPassword func(name, password stri
 	s := server{perAddress, perAccount, checkPassword}
 	// The address is limited first, so a denied one cannot use up the attempts of an account.
 	// Behind a proxy: ClientIP(netip.MustParsePrefix("10.0.0.0/16"))
-	limited := perAddress.Middleware(ratelimit.ClientIP(), nil)
+	limited := perAddress.Middleware(ratelimit.ClientIP(), &ratelimit.MiddlewareOptions{
+		NoHeaders: true, // They would tell a guesser how many attempts remain.
+	})
 	mux := http.NewServeMux()
 	mux.Handle("POST /login", limited(http.HandlerFunc(s.login)))
 	return mux, nil

@@ -122,3 +122,20 @@ func TestHangingUpDuringThePasswordCheck(t *testing.T) {
 		require.Equal(t, http.StatusTooManyRequests, logIn("guess"))
 	})
 }
+
+func TestAGuesserDoesNotLearnTheRemainingAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rdb := memredis.New()
+		defer rdb.Close()
+		handler, err := newServer(rdb, checkPassword)
+		require.NoError(t, err)
+		var w *httptest.ResponseRecorder
+		for range 11 {
+			w = httptest.NewRecorder()
+			handler.ServeHTTP(w, httptest.NewRequest("POST", "/login?name=alice&password=guess", nil))
+			require.Empty(t, w.Header().Get("RateLimit")+w.Header().Get("RateLimit-Policy"))
+		}
+		require.Equal(t, http.StatusTooManyRequests, w.Code)
+		require.Equal(t, "60", w.Header().Get("Retry-After"))
+	})
+}
