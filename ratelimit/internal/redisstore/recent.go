@@ -12,8 +12,12 @@ import (
 // It is a set-associative cache, so that keys whose hashes collide do not displace each other.
 type recent struct{ seed maphash.Seed }
 
-// recentGroups has the entries of all limiters, which their seeds keep apart. It takes 2 MB at most, because
-// the system provides a page only when it is first used.
+// recentGroups has the entries of all limiters, which their seeds keep apart. It is shared so that a program
+// with many limiters, or one for each request, pays for it once. It takes 2 MB at most, and less while few
+// keys are in use, because the system provides a page only when it is first written.
+//
+// A lookup matches the entry of another counter about once in 2^28. That is as harmless as a stale entry:
+// fixedcounter.go sets the TTL of a counter that INCRBY has created, and takes back an event above the limit.
 var recentGroups [1 << 16]recentGroup
 
 // A recentGroup has the hashes of keys, the newest first. An empty slot is 0.
