@@ -253,7 +253,7 @@ func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, newModel func() model)
 	began := time.Now()
 	for range 40 {
 		m := models[limit.Per]
-		switch rapid.SampledFrom([]string{"allow", "allow", "allow", "peek", "pause", "pause", "edge", "limit", "period", "cost"}).Draw(rt, "step") {
+		switch rapid.SampledFrom([]string{"allow", "allow", "allow", "at most", "peek", "pause", "pause", "edge", "limit", "period", "cost"}).Draw(rt, "step") {
 		case "pause":
 			time.Sleep(time.Duration(rapid.Int64Range(0, modelPer.Microseconds()*5/4).Draw(rt, "µs")) * time.Microsecond)
 		case "edge": // exactly until something changes
@@ -282,6 +282,21 @@ func modelled(rt *rapid.T, l *ratelimit.Limiter, p *plan, newModel func() model)
 			r, err := l.Peek(ctx, key)
 			require.NoError(rt, err)
 			agrees(rt, m, now(), limit, 1, r)
+			last = r
+		case "at most":
+			n := rapid.IntRange(1, limit.Events+2).Draw(rt, "n")
+			m.asked(now(), limit, min(n, limit.Events))
+			want := min(n, max(limit.Events-m.used(now(), limit), 0))
+			allowed, r, err := l.AllowAtMost(ctx, key, n)
+			require.NoError(rt, err)
+			require.Equal(rt, want, allowed, "%+v", r)
+			denied := 1 // 0 is a denied Allow
+			if allowed > 0 {
+				m.add(now(), limit, allowed)
+				admitted = append(admitted, &admission{now(), allowed, limit, r})
+				denied = 0
+			}
+			agrees(rt, m, now(), limit, denied, r)
 			last = r
 		case "allow":
 			n := rapid.IntRange(1, limit.Events).Draw(rt, "n")

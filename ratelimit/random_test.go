@@ -84,13 +84,18 @@ func runFaults(t *testing.T, s *redistest.Server, seed uint64) {
 			for time.Now().Before(end) {
 				time.Sleep(time.Duration(random.ExpFloat64() * float64(limit.Per) / float64(limit.Events)))
 				ctx, cancel := context.WithTimeout(ctx, time.Duration(random.Int64N(int64(2*time.Second))))
-				allow := l.AllowN
-				if random.IntN(4) == 0 {
-					allow = l.WaitN
-					time.AfterFunc(time.Duration(random.Int64N(int64(2*time.Second))), cancel)
-				}
 				a := &admission{from: sinceEpoch(), cost: 1 + random.IntN(2)}
-				r, err := allow(ctx, "key", a.cost)
+				var r ratelimit.Result
+				var err error
+				switch random.IntN(4) {
+				case 0:
+					time.AfterFunc(time.Duration(random.Int64N(int64(2*time.Second))), cancel)
+					r, err = l.WaitN(ctx, "key", a.cost)
+				case 1:
+					a.cost, r, err = l.AllowAtMost(ctx, "key", 1+random.IntN(limit.Events+2))
+				default:
+					r, err = l.AllowN(ctx, "key", a.cost)
+				}
 				a.to = sinceEpoch()
 				if err == nil && r.Allowed {
 					// A bucket also gives back what it has refilled, so it could admit more.

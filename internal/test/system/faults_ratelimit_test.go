@@ -131,6 +131,7 @@ func (c *check) countedLimits(loses bool) {
 	type count struct {
 		tight, roomy                   *ratelimit.Limiter
 		acknowledged, unknown, allowed atomic.Int64
+		batches                        atomic.Int64 // calls of the tight limiter
 	}
 	counts := map[string]*count{}
 	for _, name := range []string{"fixed window", "anchored window", "sliding counter", "sliding window"} {
@@ -163,9 +164,9 @@ func (c *check) countedLimits(loses bool) {
 				n.unknown.Add(1)
 			}
 			errs = append(errs, err)
-			r, err := n.tight.Allow(c, c.id())
+			allowed, r, err := n.tight.AllowAtMost(c, c.id(), 1+int(n.batches.Add(1)%3)) // A batch of 1 is an Allow.
 			if err == nil && r.Allowed {
-				n.allowed.Add(1)
+				n.allowed.Add(int64(allowed))
 			} else if err == nil && r.Source != ratelimit.FromRedis {
 				c.Errorf("%s denies from %v", name, r.Source)
 			}
