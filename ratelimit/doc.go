@@ -10,6 +10,7 @@
 //
 // Each decision is atomic and usually takes one round trip. Denied events are not counted.
 // Redis keeps the time, so clock skew between your servers does not matter.
+// [Limiter.AllowN] allows all of n events or none, and [Limiter.AllowAtMost] as many as fit.
 //
 // # Choosing an algorithm
 //
@@ -35,8 +36,9 @@
 //
 // A limit may change at any time: by a deployment, [Options.LimitFor] or [Limiter.WithLimit].
 // If Events or Burst changes, usage carries over. A new period or algorithm counts
-// separately and leaves the old count alone. [ParseLimit] and [Spec] read limits from
-// configuration, and [Limit.StartingAt] aligns a quota to a billing date.
+// separately and leaves the old count alone. RetryAfter and Refund remain correct after a
+// change. [ParseLimit] and [Spec] read limits from configuration, and [Limit.StartingAt]
+// aligns a quota to a billing date.
 //
 // # Hot keys
 //
@@ -55,6 +57,6 @@
 // fail open, fail closed or count locally. A circuit breaker keeps callers from waiting for a
 // dead server.
 //
-// The guide shows a program for each common task:
+// The guide has a recipe for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/rate-limits.md
 package ratelimit

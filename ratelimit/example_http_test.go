@@ -254,6 +254,7 @@ func ExampleLimiter_Wait() {
 	// 200 OK
 }
 
+// A login does not tell a guesser how many attempts remain.
 func ExampleMiddlewareOptions_noHeaders() {
 	rdb := memredis.New() // in production: redispatterns.Connect
 	defer rdb.Close()

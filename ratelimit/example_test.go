@@ -526,11 +526,12 @@ func ExampleOptions_prefetch() {
 	// Output: allowed: true, source: prefetch
 }
 
+// Three batches of 60 mails meet a limit of 100.
 func ExampleLimiter_AllowAtMost() {
 	rdb := memredis.New() // in production: redispatterns.Connect
 	defer rdb.Close()
 
-	limiter, err := ratelimit.NewTokenBucket(rdb, "mail", ratelimit.PerHour(100), nil)
+	limiter, err := ratelimit.NewSlidingWindow(rdb, "mail", ratelimit.PerHour(100), nil)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -5,7 +5,9 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -147,5 +149,23 @@ func TestGuideCountOnlyFailures(t *testing.T) {
 		guesses.Wait()
 		require.EqualValues(t, 3, checked.Load())
 		require.Equal(t, http.StatusTooManyRequests, try("right"))
+	})
+}
+
+func TestGuideShowsAWholeDenial(t *testing.T) {
+	page, err := os.ReadFile("../docs/rate-limits.md")
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		rdb := memredis.New()
+		defer rdb.Close()
+		limiter := must(t)(ratelimit.NewSlidingCounter(rdb, "api", ratelimit.PerMinute(100), nil))
+		h := limiter.Middleware(ratelimit.ClientIP(), nil)(hello)
+		take(t, limiter, "203.0.113.7", 100)
+		time.Sleep(48500 * time.Millisecond)
+		wire, err := httputil.DumpResponse(serveFrom(h, "/", "203.0.113.7:1234", "").Result(), true)
+		require.NoError(t, err)
+		// A server adds Date and Content-Length instead of Connection.
+		response := strings.NewReplacer("Connection: close\r\n", "", "\r\n", "\n").Replace(string(wire))
+		require.Contains(t, string(page), "```http\n"+response+"```")
 	})
 }

@@ -88,8 +88,8 @@ const guaranteesText = `<!-- Made by go test ./internal/test/system -run TestGua
 
 # What happens when Redis fails
 
-The table shows what each package loses in each failure. ✓ means nothing: calls may return errors until
-the failure ends. Tests cause each failure on real servers.
+The table shows what each package loses in each failure. A ✓ means that no data is lost. Calls may
+still fail while the failure lasts. Tests cause each failure on real servers.
 
 | Failure | session | ratelimit | ranking | lock |
 |---|---|---|---|---|
@@ -101,7 +101,7 @@ These rules hold for one server, Sentinel and Cluster, but [not for a Ring](#a-s
 
 - **An outage is never reported as 'ErrNotFound' or 'ErrNotAcquired'.** 'RequireUser' and 'Middleware'
   respond with 503, not with 401 or 429.
-- **Rate limits apply their ['OnFailure' policy](rate-limits.md).**
+- **Rate limits apply their ['OnFailure' policy](rate-limits.md#decide-what-happens-while-redis-is-down).**
 - **A reservation can outlive its waiter.** After a crash or a lost reply, the events that 'Wait' has
   reserved stay counted: for a fixed window, up to about ten windows that begin within a minute.
 - **A lost lock is noticed.** The context of the lease ends with 'ErrLost' at the next renewal, or after the
@@ -129,7 +129,8 @@ errors with 'errors.Is'; after any other, a retry is safe.
 | 'ranking.ErrNoReply' | 'Leaderboard.Increment' | add the points twice | use 'IncrementOnce' or 'Set' |
 | any error | 'Mutex.ForceUnlock' | evict the next holder | read 'Mutex.Status' first |
 
-A queued 'Wait' does retry after a lost reply, so it can count its events twice.
+A queued 'Wait' does retry after a lost reply, so it can count its events twice. 'AllowAtMost' does
+not ask again after a failure, so a lost reply leaves at most one batch counted.
 
 An error matches 'context.DeadlineExceeded' only if your own context has expired. Timeouts of the library
 say "no reply from Redis" or "no connection to Redis".
@@ -140,10 +141,10 @@ DETAILS
 
 ## Rate limits during an outage
 
-Three consecutive failures open the circuit breaker of a server. With the default 'Timeout', that takes one
-caller 1.5 seconds, and concurrent callers less than a second. 'OnFailure' then applies immediately to
-the keys on that server. A background probe closes the breaker within three seconds of recovery. READONLY
-and NOREPLICAS open it only for writes, so 'Peek' and existing blocks still work.
+Three consecutive slow failures, of at least 100 ms each, open the circuit breaker of a server. With the default
+'Timeout', that takes one caller 1.5 seconds, and concurrent callers less than a second. 'OnFailure' then
+applies immediately to the keys on that server. A background probe closes the breaker within three seconds of
+recovery. READONLY and NOREPLICAS open it only for writes, so 'Peek' and existing blocks still work.
 
 | Failure | Affected keys | The error contains |
 |---|---|---|
