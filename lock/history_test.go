@@ -136,6 +136,7 @@ func TestHistory(t *testing.T) {
 	t.Parallel()
 	s, _ := redistest.Own(t)
 	p, c := s.Proxy(t), s.Client(t)
+	p.MayMiss() // the next random fault may replace one that has not fired
 	var all []*child
 	running, d := make([]*child, 4), 2*time.Second
 	if redistest.Long() > 3*time.Second {

@@ -159,6 +159,7 @@ func checkModel(t *testing.T, s *redistest.Server, opts *ranking.Options) {
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 1))
 	p, name := s.Proxy(t), redistest.ID() // the proxy loses some replies
+	p.MayMiss()                           // a random operation may be refused before it is sent
 	direct, lossy := newBoardNamed(t, s.Client(t), name, opts), newBoardNamed(t, p.Client(t), name, opts)
 	m, first := newModel(opts), map[string]ranking.Update{}
 	continues := modelRun(t)

@@ -94,7 +94,7 @@ func TestWaitersOfADistantAnchoredWindowKeepPaceAndOrder(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		const limit = 40
-		c, random := &faulty{Client: client(t, s)}, rand.New(rand.NewPCG(1, 2))
+		c, random := newFaulty(t, client(t, s)), rand.New(rand.NewPCG(1, 2))
 		l := must(t)(algorithms["anchored window"](c, "x", ratelimit.PerSecond(limit), nil))
 		take(t, l, "u", limit)
 		began, waits := time.Now(), startWaits(t, l, 3*limit)

@@ -52,7 +52,7 @@ func TestErrorsOfAnOpenBreakerMatchTheirCause(t *testing.T) {
 // errorOfOpenBreaker returns the error of Allow after slow failures with cause have opened the breaker.
 func errorOfOpenBreaker(t *testing.T, s *redistest.Server, cause error) (err error) {
 	t.Helper()
-	c := &faulty{Client: s.Client(t, obeys)}
+	c := newFaulty(t, s.Client(t, obeys))
 	defer time.Sleep(time.Minute) // until the probe has ended
 	defer c.heal()
 	c.set(func(context.Context) error {
@@ -158,7 +158,7 @@ func TestOldCallsDoNotReopenTheBreaker(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		const calls, roundTrip = 12, 30 * time.Millisecond
-		c := &faulty{Client: s.Client(t, obeys)}
+		c := newFaulty(t, s.Client(t, obeys))
 		l := must(t)(ratelimit.NewTokenBucket(c, "x", perDay(1000), nil))
 		take(t, l, "u", 1)
 		var started, probes atomic.Int32
@@ -200,7 +200,8 @@ func (m onlyUsersServerWorks) Process(ctx context.Context, cmd redis.Cmder) erro
 func TestFixedWindowAsksItsOwnPrimaryForTheTime(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		m := masters{sick: &faulty{Client: s.Client(t, obeys)}, healthy: &faulty{Client: s.Client(t, obeys)}}
+		m := masters{sick: newFaulty(t, s.Client(t, obeys)), healthy: newFaulty(t, s.Client(t, obeys))}
+		m.sick.mayMiss() // It must not be asked.
 		m.sick.set(m.sick.replyTime(never))
 		l := must(t)(ratelimit.NewFixedWindow(onlyUsersServerWorks{m}, "x", ratelimit.PerMinute(5), nil))
 		for range 3 { // The estimate of the time expires after a minute.

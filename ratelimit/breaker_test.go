@@ -193,9 +193,11 @@ func (m masters) Process(ctx context.Context, cmd redis.Cmder) error {
 func TestOneMasterHangs(t *testing.T) {
 	t.Parallel()
 	onFaulty(t, func(t *testing.T, c *faulty) {
-		other := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", ContextTimeoutEnabled: c.Options().ContextTimeoutEnabled, Dialer: c.Options().Dialer})
+		other := redis.NewClient(&redis.Options{
+			Addr: "127.0.0.1:1", ContextTimeoutEnabled: c.Options().ContextTimeoutEnabled, Dialer: c.Options().Dialer, PoolSize: c.Options().PoolSize,
+		})
 		defer other.Close()
-		m := masters{sick: &faulty{Client: other}, healthy: c}
+		m := masters{sick: newFaulty(t, other), healthy: c}
 		defer m.sick.heal()
 		l := must(t)(ratelimit.NewSlidingCounter(m, "x", perDay(1000), nil))
 		take(t, l, "fine", 1)

@@ -15,21 +15,55 @@ import (
 )
 
 // A faulty client can delay commands, return errors instead of sending them, or lose their replies.
+// Its faults skip a NOSCRIPT round trip.
 type faulty struct {
 	*redis.Client
+	t     *testing.T // fails if a fault never fires; nil after mayMiss
 	fault atomic.Pointer[func(context.Context) error]
-	lost  atomic.Int32
+	lost  atomic.Pointer[lostReplies]
+}
+
+type lostReplies struct {
+	left atomic.Int32
+	fire func()
+}
+
+func newFaulty(t *testing.T, c *redis.Client) *faulty { return &faulty{Client: c, t: t} }
+
+// mayMiss allows later faults to meet no command.
+func (c *faulty) mayMiss() { c.t = nil }
+
+func (c *faulty) mustFire() (fire func()) {
+	if c.t == nil {
+		return func() {}
+	}
+	return redistest.MustFire(c.t)
 }
 
 // set sets what happens before each command. If it returns an error, the command is not sent.
-func (c *faulty) set(fault func(context.Context) error) { c.fault.Store(&fault) }
+func (c *faulty) set(fault func(context.Context) error) {
+	fire := c.mustFire()
+	c.fault.Store(new(func(ctx context.Context) error {
+		fire()
+		return fault(ctx)
+	}))
+}
 
 func (c *faulty) heal() { c.fault.Store(nil) }
 
 // lose loses the replies to the next n commands.
-func (c *faulty) lose(n int32) { c.lost.Store(n) }
+func (c *faulty) lose(n int32) {
+	lost := &lostReplies{fire: c.mustFire()}
+	lost.left.Store(n)
+	c.lost.Store(lost)
+}
 
 func (c *faulty) Process(ctx context.Context, cmd redis.Cmder) error {
+	if c.fault.Load() != nil {
+		if err := redistest.NoScript(ctx, cmd, c.Client.Process); err != nil {
+			return err
+		}
+	}
 	if fault := c.fault.Load(); fault != nil {
 		if err := (*fault)(ctx); err != nil {
 			cmd.SetErr(err)
@@ -37,8 +71,8 @@ func (c *faulty) Process(ctx context.Context, cmd redis.Cmder) error {
 		}
 	}
 	err := c.Client.Process(ctx, cmd)
-	if c.lost.Load() > 0 && !redis.HasErrorPrefix(err, "NOSCRIPT") {
-		c.lost.Add(-1)
+	if lost := c.lost.Load(); lost != nil && !redis.HasErrorPrefix(err, "NOSCRIPT") && lost.left.Add(-1) >= 0 {
+		lost.fire()
 		cmd.SetErr(noReply)
 		return noReply
 	}
@@ -79,7 +113,7 @@ func onFaulty(t *testing.T, fn func(t *testing.T, c *faulty)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-				c := &faulty{Client: s.Client(t, set, neverFull)}
+				c := newFaulty(t, s.Client(t, set, neverFull))
 				defer time.Sleep(time.Minute) // until all clients have given up
 				defer c.heal()
 				fn(t, c)

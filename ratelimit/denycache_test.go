@@ -163,7 +163,8 @@ func TestDenyCacheForgetsWhatIsUnderWay(t *testing.T) {
 			require.NoError(t, l.Reset(ctx, "u"))
 			r := take(t, l, "u", 5)
 			take(t, l, redistest.ID(), 1)
-			during = func() { require.NoError(t, give(r)) }
+			fire := redistest.MustFire(t)
+			during = func() { fire(); require.NoError(t, give(r)) }
 			take(t, l, "u", 1)
 			require.True(t, take(t, l, "u", 1).Allowed, name)
 		}
@@ -171,7 +172,7 @@ func TestDenyCacheForgetsWhatIsUnderWay(t *testing.T) {
 }
 
 // afterReply does something when a reply has arrived, and before the caller sees it.
-func afterReply(do func()) redistest.AroundCommand {
+func afterReply(do func()) redistest.Fault {
 	return func(_ redis.Cmder, send func() error) error {
 		defer do()
 		return send()

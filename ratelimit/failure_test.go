@@ -22,7 +22,7 @@ import (
 func TestLostReply(t *testing.T) {
 	t.Parallel()
 	eachAlgorithm(t, func(t *testing.T, s *redistest.Server, build constructor) {
-		c := &faulty{Client: client(t, s)}
+		c := newFaulty(t, client(t, s))
 		l, key := must(t)(build(c, "x", perCentury(10), nil)), redistest.ID()
 		for i, n := range []int{1, 1, 3} { // of a fixed window, the second is an INCRBY
 			c.lose(1)
@@ -46,7 +46,7 @@ func TestLostReply(t *testing.T) {
 func TestSlidingWindowThatOnlyARepetitionFindsFull(t *testing.T) {
 	t.Parallel()
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c := &faulty{Client: client(t, s)}
+		c := newFaulty(t, client(t, s))
 		l, key := must(t)(algorithms["sliding window"](c, "x", perCentury(5), nil)), redistest.ID()
 		take(t, l, key, 1)
 		c.lose(2)
@@ -298,7 +298,7 @@ func TestFailLocalAgreesWithRedis(t *testing.T) {
 					var p plan
 					limit := ratelimit.Limit{Events: 7, Per: 3 * time.Second}
 					shared := must(t)(algorithms[name](client(t, s), "x", limit, p.options()))
-					full, opts := &faulty{Client: client(t, s)}, p.options()
+					full, opts := newFaulty(t, client(t, s)), p.options()
 					full.set(func(context.Context) error { return reply("OOM no memory") }) // It fails without a delay.
 					opts.OnFailure = ratelimit.FailLocal
 					local := must(t)(algorithms[name](full, "x", limit, opts))

@@ -153,7 +153,7 @@ func TestFixedWindowEndsWhileCommandsAreOnTheirWay(t *testing.T) {
 		until := time.Now().Add(windows * per)
 		var wg sync.WaitGroup
 		for i := range 9 {
-			c := &faulty{Client: s.Client(t, obeys)}
+			c := newFaulty(t, s.Client(t, obeys))
 			l := must(t)(algorithms["fixed window"](c, "x", ratelimit.Limit{Events: limit, Per: per}, nil))
 			take(t, l, "v", 1)
 			c.set(c.replyTime(time.Duration(1+i) * time.Millisecond))
@@ -206,7 +206,7 @@ func TestFixedWindowResetWhileAnEventIsTakenBack(t *testing.T) {
 func TestFixedWindowSetsTheTTLAfterALostReply(t *testing.T) {
 	t.Parallel()
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
-		c := &faulty{Client: client(t, s)}
+		c := newFaulty(t, client(t, s))
 		l := must(t)(algorithms["fixed window"](c, "x", perCentury(5), nil))
 		key := redistest.ID()
 		take(t, l, key, 1)

@@ -84,10 +84,8 @@ func TestLateIncrementLeavesNoCounterBehind(t *testing.T) {
 		redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 			c := client(t, s)
 			l, key := busyWindow(t, c, &ratelimit.Options{Timeout: time.Minute})
-			c.AddHook(redistest.AroundCommand(func(cmd redis.Cmder, send func() error) error {
-				if cmd.Name() == "incrby" {
-					time.Sleep(delay)
-				}
+			c.AddHook(redistest.OnCommand(t, "incrby", func(_ redis.Cmder, send func() error) error {
+				time.Sleep(delay)
 				return send()
 			}))
 			require.True(t, take(t, l, "u", 1).Allowed)
@@ -134,12 +132,10 @@ func TestFailedSnapshotLeavesNoCounterBehind(t *testing.T) {
 		c := client(t, s)
 		l, key := busyWindow(t, c, nil)
 		require.NoError(t, c.Del(ctx, key).Err())
-		c.AddHook(redistest.AroundCommand(func(cmd redis.Cmder, send func() error) error {
+		c.AddHook(redistest.OnCommand(t, "incrby", func(_ redis.Cmder, send func() error) error {
 			err := send()
-			if cmd.Name() == "incrby" {
-				s.Mini.SetError("MISCONF Redis is configured to save RDB snapshots, but it is currently unable to persist to disk")
-				time.AfterFunc(2*time.Second, func() { s.Mini.SetError("") })
-			}
+			s.Mini.SetError("MISCONF Redis is configured to save RDB snapshots, but it is currently unable to persist to disk")
+			time.AfterFunc(2*time.Second, func() { s.Mini.SetError("") })
 			return err
 		}))
 		require.True(t, take(t, l, "u", 1).Allowed)
@@ -150,23 +146,18 @@ func TestFailedSnapshotLeavesNoCounterBehind(t *testing.T) {
 // Another process resets a busy key, so the next INCRBY creates its counter.
 func TestResetLeavesNoCounterBehind(t *testing.T) {
 	t.Parallel()
-	faults := map[string]redistest.AroundCommand{
-		"no fault": func(_ redis.Cmder, send func() error) error { return send() },
-		"the reply to INCRBY is lost": func(cmd redis.Cmder, send func() error) error {
-			err := send()
-			if cmd.Name() == "incrby" {
-				return noReply
-			}
-			return err
-		},
-		"PEXPIRE is lost": func(cmd redis.Cmder, send func() error) error {
-			if cmd.Name() == "pexpire" {
-				return noReply
-			}
-			return send()
-		},
+	faults := map[string]struct {
+		command string
+		fault   redistest.Fault
+	}{
+		"no fault": {"incrby", func(_ redis.Cmder, send func() error) error { return send() }},
+		"the reply to INCRBY is lost": {"incrby", func(_ redis.Cmder, send func() error) error {
+			_ = send()
+			return noReply
+		}},
+		"PEXPIRE is lost": {"pexpire", func(redis.Cmder, func() error) error { return noReply }},
 	}
-	for name, fault := range faults {
+	for name, tc := range faults {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
@@ -174,7 +165,7 @@ func TestResetLeavesNoCounterBehind(t *testing.T) {
 				l, key := busyWindow(t, c, nil)
 				other := must(t)(ratelimit.NewFixedWindow(client(t, s), "x", ratelimit.PerSecond(1000), nil))
 				require.NoError(t, other.Reset(ctx, "u"))
-				c.AddHook(fault)
+				c.AddHook(redistest.OnCommand(t, tc.command, tc.fault))
 				if _, err := l.Allow(ctx, "u"); !errors.Is(err, ratelimit.ErrNoReply) {
 					require.NoError(t, err)
 				}
@@ -193,12 +184,7 @@ func TestIncrementThatArrivesAfterItsRepair(t *testing.T) {
 		c, direct := client(t, s), client(t, s)
 		l, key := busyWindow(t, c, nil)
 		require.NoError(t, l.Reset(ctx, "u"))
-		c.AddHook(redistest.AroundCommand(func(cmd redis.Cmder, send func() error) error {
-			if cmd.Name() == "incrby" {
-				return noReply
-			}
-			return send()
-		}))
+		c.AddHook(redistest.OnCommand(t, "incrby", func(redis.Cmder, func() error) error { return noReply }))
 		require.ErrorIs(t, second(l.Allow(ctx, "u")), ratelimit.ErrNoReply)
 		time.Sleep(5 * time.Second)
 		require.NoError(t, direct.IncrBy(ctx, key, 1).Err())
@@ -241,12 +227,9 @@ func TestBusyCounterBesideRelease04(t *testing.T) {
 		allowIn04(20)
 		require.Equal(t, 979, take(t, l, "u", 1).Remaining)
 		require.Equal(t, 2*time.Second, c.PTTL(ctx, key).Val())
-		c.AddHook(redistest.AroundCommand(func(cmd redis.Cmder, send func() error) error {
-			if cmd.Name() == "incrby" {
-				time.Sleep(3 * time.Second)
-				return errors.Join(noReply, old.IncrBy(ctx, key, 1).Err())
-			}
-			return send()
+		c.AddHook(redistest.OnCommand(t, "incrby", func(redis.Cmder, func() error) error {
+			time.Sleep(3 * time.Second)
+			return errors.Join(noReply, old.IncrBy(ctx, key, 1).Err())
 		}))
 		require.ErrorIs(t, second(l.Allow(ctx, "u")), ratelimit.ErrNoReply)
 		requireAllKeysExpire(t, old)

@@ -73,7 +73,7 @@ func TestPrefetchHeedsACorrectionThatCrossesTheFetch(t *testing.T) {
 		"the reply to the fetch is slow": func(f fleet, fetch, correct func()) {
 			isFirst := make(chan struct{}, 1)
 			isFirst <- struct{}{}
-			f.c.AddHook(redistest.AroundCommand(func(_ redis.Cmder, send func() error) error {
+			f.c.AddHook(redistest.OnCommand(f.t, "evalsha", func(_ redis.Cmder, send func() error) error {
 				select {
 				case <-isFirst:
 					defer time.Sleep(hold / 2)

@@ -54,7 +54,7 @@ func inFleet(t *testing.T, build constructor, limit ratelimit.Limit, fn func(t *
 	t.Helper()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
 		defer redistest.Sleep(time.Minute) // until the last refund has ended
-		fn(t, fleet{t, &faulty{Client: s.Client(t, obeys)}, build, limit})
+		fn(t, fleet{t, newFaulty(t, s.Client(t, obeys)), build, limit})
 	})
 }
 
@@ -83,7 +83,7 @@ func drain(l *ratelimit.Limiter) (allowed int) {
 	}
 }
 
-// delayNext makes the next command wait for d before it is sent.
+// delayNext makes the next command that Redis will execute wait for d before it is sent.
 func (c *faulty) delayNext(d time.Duration) {
 	c.set(func(context.Context) error {
 		c.heal()

@@ -142,7 +142,7 @@ func TestRefundOfEverything(t *testing.T) {
 func TestRefundWithALostReply(t *testing.T) {
 	t.Parallel()
 	eachAlgorithm(t, func(t *testing.T, s *redistest.Server, build constructor) {
-		c, key := &faulty{Client: client(t, s)}, redistest.ID()
+		c, key := newFaulty(t, client(t, s)), redistest.ID()
 		l := must(t)(build(c, "x", perCentury(10), nil))
 		r := take(t, l, key, 4)
 		take(t, l, key, 4)
@@ -160,7 +160,7 @@ func TestRefundWithALostReply(t *testing.T) {
 func TestRefundThatWasNotSentCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
-		c := &faulty{Client: client(t, s)}
+		c := newFaulty(t, client(t, s))
 		l := must(t)(build(c, "x", perDay(10), nil))
 		r := take(t, l, "u", 4)
 		c.set(refuses)

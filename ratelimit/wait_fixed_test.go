@@ -41,7 +41,7 @@ func TestWaitsThatAreCanceledBeforeTheReply(t *testing.T) {
 				c := s.Client(t, neverFull)
 				l := must(t)(tc.build(c, "x", ratelimit.Limit{Events: 1, Per: 5 * time.Second}, nil))
 				take(t, l, "u", 1)
-				c.AddHook(lateReplies)
+				c.AddHook(redistest.OnCommand(t, "evalsha", lateReply))
 				var waits []*waitCall
 				for range 8 {
 					waits = append(waits, startWait(l, "u", 1))
@@ -65,11 +65,8 @@ func TestWaitsThatAreCanceledBeforeTheReply(t *testing.T) {
 
 const replyDelay = 200 * time.Millisecond
 
-// lateReplies is a hook that delays the replies of scripts.
-var lateReplies redistest.AroundCommand = func(cmd redis.Cmder, send func() error) error {
-	if cmd.Name() == "evalsha" {
-		defer time.Sleep(replyDelay)
-	}
+func lateReply(_ redis.Cmder, send func() error) error {
+	defer time.Sleep(replyDelay)
 	return send()
 }
 

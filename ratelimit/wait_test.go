@@ -397,7 +397,7 @@ func TestNoProcessStarves(t *testing.T) {
 			}
 			limit, began := ratelimit.Limit{Events: 1, Per: per}, time.Now()
 			startWaits(t, must(t)(build(client(t, s), "x", limit, nil)), 8)
-			distant := &faulty{Client: client(t, s)}
+			distant := newFaulty(t, client(t, s))
 			distant.set(distant.replyTime(10 * time.Millisecond))
 			require.NoError(t, second(must(t)(build(distant, "x", limit, nil)).Wait(ctx, "u")))
 			require.Less(t, time.Since(began), 5*per)
@@ -408,7 +408,7 @@ func TestNoProcessStarves(t *testing.T) {
 func TestQueuedWaitersKeepUpWithAFastRate(t *testing.T) {
 	t.Parallel()
 	redistest.Virtual(t, func(t *testing.T, s *redistest.Server) {
-		c := &faulty{Client: s.Client(t, neverFull)}
+		c := newFaulty(t, s.Client(t, neverFull))
 		l := must(t)(algorithms["token bucket"](c, "x", ratelimit.PerSecond(10), nil))
 		take(t, l, "u", 10)
 		c.set(c.replyTime(400 * time.Millisecond))

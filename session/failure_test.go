@@ -158,6 +158,9 @@ type delaying struct {
 
 func (d *delaying) Process(ctx context.Context, cmd redis.Cmder) error {
 	if d.late == nil {
+		if err := redistest.NoScript(ctx, cmd, d.Client.Process); err != nil {
+			return err
+		}
 		d.late = slices.Clone(cmd.Args())
 		cmd.SetErr(os.ErrDeadlineExceeded)
 		return cmd.Err()
@@ -171,7 +174,6 @@ func TestLateStart(t *testing.T) {
 	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
 		c := s.Client(t)
 		store := newStore[user](t, c, nil)
-		cacheScripts(t, store)
 		d := &delaying{Client: c}
 		sess := start(t, newStore[user](t, d, nil), tanaka)
 		require.NoError(t, sess.End(ctx))
@@ -291,6 +293,11 @@ func (h *hanging) wait(cmd redis.Cmder) {
 }
 
 func (h *hanging) Process(ctx context.Context, cmd redis.Cmder) error {
+	if h.hangs != nil {
+		if err := redistest.NoScript(ctx, cmd, h.Client.Process); err != nil {
+			return err
+		}
+	}
 	h.wait(cmd)
 	return h.Client.Process(ctx, cmd)
 }

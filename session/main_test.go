@@ -87,8 +87,8 @@ func requireGone(t testing.TB, c redis.Cmdable, id string) {
 	require.False(t, exists(t, c, id), "the key is there")
 }
 
-// onScript is called before each script that a client sends outside a pipeline.
-func onScript(fn func(redis.Cmder)) redistest.AroundCommand {
+// onScript is called before each script that a client sends outside a pipeline, except for NOSCRIPT.
+func onScript(fn func(redis.Cmder)) redistest.Fault {
 	return func(cmd redis.Cmder, send func() error) error {
 		if strings.HasPrefix(cmd.Name(), "eval") {
 			fn(cmd)

@@ -8,7 +8,7 @@ import (
 )
 
 // Around is a redis.Hook that is called instead of each command or pipeline, except handshakes. It
-// sends the commands by calling send.
+// sends the commands by calling send. It also sees NOSCRIPT, so a fault that concerns scripts is a Fault.
 type Around func(cmds []redis.Cmder, send func() error) error
 
 // WrapErrors is a hook that wraps every error, redis.Nil included.
@@ -43,7 +43,7 @@ func (a Around) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proces
 }
 
 func (a Around) call(cmds []redis.Cmder, send func() error) error {
-	if isHandshake(cmds[0].Name()) {
+	if isIgnored(cmds[0]) {
 		return send()
 	}
 	return a(cmds, send)

@@ -15,6 +15,7 @@ import (
 
 // Chaos is a client whose requests and replies get lost or are late. A seed decides which, so that a
 // failure can be repeated: in the bubble of Virtual, the same seed leads to nearly the same run.
+// Faults skip a NOSCRIPT round trip. They are random, so a run may have none.
 type Chaos struct {
 	*redis.Client
 	Faults float64 // the probability that a request meets a fault, from 0 to 1
@@ -82,6 +83,9 @@ func (c *Chaos) draw() (chaosFault, time.Duration) {
 
 // Process implements redispatterns.Client.
 func (c *Chaos) Process(ctx context.Context, cmd redis.Cmder) error {
+	if err := NoScript(ctx, cmd, c.Client.Process); err != nil {
+		return err
+	}
 	return c.run(ctx, []redis.Cmder{cmd}, func() error { return c.Client.Process(ctx, cmd) })
 }
 

@@ -3,7 +3,6 @@ package redistest
 import (
 	"context"
 	"net"
-	"strings"
 	"sync"
 
 	"github.com/redis/go-redis/v9"
@@ -46,7 +45,7 @@ func (c *Counter) Reset() {
 }
 
 func (c *Counter) add(cmds ...redis.Cmder) {
-	if isHandshake(strings.ToLower(cmds[0].Name())) {
+	if isIgnored(cmds[0]) {
 		return
 	}
 	c.mu.Lock()

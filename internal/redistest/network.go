@@ -29,13 +29,19 @@ type Network struct {
 	outage  Outage        // "" if there is none
 	ended   chan struct{} // closed when the outage ends
 	conns   map[*relay]struct{}
-	scripts map[string]string // sources, by SHA-1
+	scripts map[string]string          // sources, by SHA-1
+	unfired map[<-chan struct{}]string // origins of the outages that have met nothing yet, by their ended
+	mayMiss bool
 }
 
-// Network returns a network in front of s, without latency or outage. It ends with the test.
+// Network returns a network in front of s, without latency or outage. It ends with the test, which fails
+// if an outage has met no request or connection.
 func (s *Server) Network(t testing.TB) *Network {
 	t.Helper()
-	n := &Network{options: s.options, closed: make(chan struct{}), conns: map[*relay]struct{}{}, scripts: map[string]string{}}
+	n := &Network{
+		options: s.options, closed: make(chan struct{}), conns: map[*relay]struct{}{}, scripts: map[string]string{},
+		unfired: map[<-chan struct{}]string{},
+	}
 	if n.options.Dialer == nil {
 		n.options.Dialer = new(net.Dialer).DialContext
 	}
@@ -48,6 +54,11 @@ func (s *Server) Network(t testing.TB) *Network {
 		n.cutAll()
 		n.mu.Unlock()
 		n.relays.Wait()
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for _, origin := range n.unfired {
+			reportMiss(t, origin)
+		}
 	})
 	return n
 }
@@ -62,7 +73,8 @@ func (n *Network) Client(t testing.TB, set ...func(*redis.Options)) *redis.Clien
 }
 
 // SetLatency sets the time of a round trip. Half of it passes before the server has the request. A
-// new connection takes one round trip for TCP, and one for each step of the handshake.
+// new connection takes one round trip for TCP, and one for each step of the handshake. Latency models
+// distance, so NOSCRIPT takes as long as any other reply.
 func (n *Network) SetLatency(roundTrip time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,6 +104,7 @@ func (n *Network) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.outage == Disconnection || isClosed(n.closed) {
+		n.fire()
 		_ = server.Close()
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
@@ -102,6 +115,10 @@ func (n *Network) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		n.relays.Go(run)
 	}
 	return &socket{Conn: near, gone: r.gone}, nil
+}
+
+func (n *Network) dialServer() (net.Conn, error) {
+	return n.options.Dialer(context.Background(), n.options.Network, n.options.Addr)
 }
 
 // cutAll closes all connections. The caller holds n.mu.
@@ -179,7 +196,8 @@ func (r *relay) deliverReplies() {
 	}
 }
 
-// next returns the next packet of a wire when it is due and the network does not stall.
+// next returns the next packet of a wire when it is due and the network does not stall. A NOSCRIPT
+// round trip passes a stall.
 func (r *relay) next(w *wire) (packet, bool) {
 	p, ok := w.take()
 	if !ok {
@@ -192,6 +210,15 @@ func (r *relay) next(w *wire) (packet, bool) {
 		}
 	}
 	if outage, ended := r.network.current(); outage == Stall {
+		if p.args == nil && isNoScript(p.raw) {
+			return p, !isClosed(r.gone)
+		}
+		if p.args != nil && lacksScript(p.args, r.network.dialServer) {
+			return packet{args: p.args, raw: noScriptRequest}, !isClosed(r.gone)
+		}
+		r.network.mu.Lock()
+		delete(r.network.unfired, ended)
+		r.network.mu.Unlock()
 		select {
 		case <-ended:
 		case <-r.gone:

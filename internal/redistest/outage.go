@@ -1,7 +1,6 @@
 package redistest
 
 import (
-	"crypto/sha1"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,11 +55,26 @@ func (n *Network) begin(o Outage) chan struct{} {
 	defer n.mu.Unlock()
 	n.end()
 	n.outage, n.ended = o, make(chan struct{})
-	if o == Disconnection {
+	if o != "" && !n.mayMiss {
+		n.unfired[n.ended] = originInTest()
+	}
+	if o == Disconnection && len(n.conns) > 0 {
+		n.fire()
 		n.cutAll()
 	}
 	return n.ended
 }
+
+// MayMiss allows later outages to meet nothing: because they begin at random, because they race with a
+// deadline in real time, or because the test shows that no request is sent.
+func (n *Network) MayMiss() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mayMiss = true
+}
+
+// fire records that the current outage has met a request or a connection. The caller holds n.mu.
+func (n *Network) fire() { delete(n.unfired, n.ended) }
 
 // end ends the outage. The caller holds n.mu.
 func (n *Network) end() {
@@ -117,6 +131,7 @@ func (n *Network) translate(command packet) []byte {
 	isEval := (name == "eval" || name == "evalsha") && len(args) > 0
 	switch {
 	case n.outage == Loading && !isHandshake(name) && name != "info" && name != "config":
+		n.fire()
 		return refusal(loadingError)
 	case isEval && name == "eval":
 		n.remember(args[0])
@@ -126,6 +141,7 @@ func (n *Network) translate(command packet) []byte {
 	switch {
 	case n.outage != ReadOnly:
 	case slices.Contains(writes, name):
+		n.fire()
 		return refusal(readOnlyError)
 	case isEval:
 		source, known := args[0], true
@@ -133,15 +149,16 @@ func (n *Network) translate(command packet) []byte {
 			source, known = n.scripts[args[0]]
 		}
 		if !known { // the client has to send the source
-			return refusal("NOSCRIPT No matching script. Please use EVAL.")
+			return noScriptRequest
 		}
+		n.fire()
 		return encodeCommand(append([]string{"eval", fmt.Sprintf(onReplica, source)}, args[1:]...)...)
 	}
 	return command.raw
 }
 
 func (n *Network) remember(source string) {
-	n.scripts[fmt.Sprintf("%x", sha1.Sum([]byte(source)))] = source
+	n.scripts[scriptSHA(source)] = source
 }
 
 func refusal(text string) []byte { return encodeCommand("eval", "return {err = ARGV[1]}", "0", text) }

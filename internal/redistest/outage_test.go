@@ -96,6 +96,7 @@ func TestSubscriptionResumesAfterOutages(t *testing.T) {
 		subscription := n.Client(t).Subscribe(ctx, "news")
 		defer subscription.Close()
 		messages := subscription.Channel()
+		n.MayMiss() // an idle subscription sends nothing
 		for _, outage := range redistest.Outages {
 			<-n.Interrupt(outage, 2*time.Second)
 			redistest.Sleep(time.Second)

@@ -2,8 +2,6 @@ package redistest
 
 import (
 	"bufio"
-	"bytes"
-	"context"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -26,13 +24,12 @@ type Proxy struct {
 	network string // of the server
 	addr    string
 	conns   map[net.Conn]struct{}
-	fault   fault
-	left    int
-	names   []string
+	armed   *armedFault   // the latest; never nil
+	faults  []*armedFault // those that must fire
+	mayMiss bool
 	clients map[string]*impatient // those of Client, by local address
 	delay   time.Duration
 	hole    bool
-	hit     int
 	changed chan struct{} // closed when hole or the set of connections changes
 	closed  bool
 	tls     *tls.Config // nil for plain TCP
@@ -46,7 +43,26 @@ const (
 	closeBefore
 )
 
-// Proxy starts a proxy in front of s. It ends with the test.
+// An armedFault is a fault and the requests that it waits for.
+type armedFault struct {
+	kind    fault
+	n, hits int
+	names   []string
+	skipped map[string]bool // SHA-1 of the scripts whose NOSCRIPT round trip it has skipped
+	origin  string
+}
+
+// wants reports whether the fault waits for this command. The EVAL after a skipped EVALSHA takes its place.
+func (f *armedFault) wants(args []string) bool {
+	if f.hits >= f.n || isHandshake(args[0]) {
+		return false
+	}
+	return len(f.names) == 0 || slices.Contains(f.names, args[0]) ||
+		args[0] == "eval" && len(args) > 1 && f.skipped[scriptSHA(args[1])]
+}
+
+// Proxy starts a proxy in front of s. It ends with the test, which fails if a fault of DropReplies,
+// CloseAfter or CloseBefore has met no request.
 func (s *Server) Proxy(t testing.TB) *Proxy {
 	t.Helper()
 	network := s.options.Network
@@ -59,7 +75,15 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	}
 	p.options = s.options
 	p.options.Network, p.options.Addr = "tcp", p.Addr()
-	t.Cleanup(p.Close)
+	p.mayMiss = false
+	t.Cleanup(func() {
+		p.Close()
+		for _, f := range p.faults {
+			if f.hits == 0 {
+				reportMiss(t, f.origin)
+			}
+		}
+	})
 	return p
 }
 
@@ -73,7 +97,7 @@ func newProxy(network, addr string) (*Proxy, error) {
 	}
 	p := &Proxy{
 		listener: l, network: network, addr: addr, conns: map[net.Conn]struct{}{}, clients: map[string]*impatient{},
-		changed: make(chan struct{}),
+		changed: make(chan struct{}), armed: &armedFault{}, mayMiss: true,
 	}
 	p.wg.Go(p.accept)
 	return p, nil
@@ -107,7 +131,8 @@ func (p *Proxy) Client(t testing.TB, set ...func(*redis.Options)) *redis.Client 
 }
 
 // DropReplies drops the replies to the next n requests, which Redis executes: the client times out.
-// Only requests with a command in names count, or all except handshakes if names is empty.
+// Only requests with a command in names count, or all except handshakes if names is empty. An EVALSHA
+// that Redis will refuse does not count, but the EVAL that follows does. With n = 0, it ends the last fault.
 func (p *Proxy) DropReplies(n int, names ...string) { p.arm(dropReply, n, names) }
 
 // CloseAfter is like DropReplies, but closes the connection instead of dropping the reply.
@@ -119,24 +144,35 @@ func (p *Proxy) CloseBefore(n int, names ...string) { p.arm(closeBefore, n, name
 func (p *Proxy) arm(f fault, n int, names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.fault, p.left, p.names, p.hit = f, n, names, 0
+	p.armed = &armedFault{kind: f, n: n, names: names, skipped: map[string]bool{}, origin: originInTest()}
+	if n > 0 && !p.mayMiss {
+		p.faults = append(p.faults, p.armed)
+	}
+}
+
+// MayMiss allows later faults to meet no request, as those may that are armed at random.
+func (p *Proxy) MayMiss() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mayMiss = true
 }
 
 // Hits returns how many requests have met the last fault.
 func (p *Proxy) Hits() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.hit
+	return p.armed.hits
 }
 
-// Delay delays each reply by d.
+// Delay delays each reply by d. It models distance, so NOSCRIPT takes as long as any other reply.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = d
 }
 
-// BlackHole stops or resumes all traffic. Connections stay open.
+// BlackHole stops or resumes all traffic, except a NOSCRIPT round trip. Connections stay open. It need not
+// meet a request, because on a busy machine a short deadline can pass before the client has sent one.
 func (p *Proxy) BlackHole(on bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -198,7 +234,7 @@ func (p *Proxy) serve(client net.Conn) {
 	p.conns[client], p.conns[server] = struct{}{}, struct{}{}
 	closed := p.closed || p.addr != addr
 	p.mu.Unlock()
-	l := &link{proxy: p, client: client, server: server}
+	l := &link{proxy: p, client: client, server: server, dial: func() (net.Conn, error) { return net.Dial(network, addr) }}
 	if closed {
 		l.close()
 	}
@@ -212,52 +248,41 @@ func (p *Proxy) serve(client net.Conn) {
 	p.mu.Unlock()
 }
 
-// meets returns the fault that a request with this command meets, or 0.
-func (p *Proxy) meets(name string) fault {
-	if isHandshake(name) {
-		return 0
-	}
+// meets returns the fault that a request meets, or 0.
+func (p *Proxy) meets(args []string) fault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.left == 0 {
+	if !p.armed.wants(args) {
 		return 0
 	}
-	if len(p.names) > 0 && !slices.Contains(p.names, name) {
-		return 0
-	}
-	p.left--
-	p.hit++
-	return p.fault
+	p.armed.hits++
+	return p.armed.kind
 }
 
-// postpone takes a fault back from an EVALSHA that Redis has refused, and keeps it for the EVAL that follows.
-func (p *Proxy) postpone() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.left++
-	p.hit--
-	if len(p.names) > 0 {
-		p.names = append(slices.Clip(p.names), "eval")
-	}
-}
-
-// passes waits while the proxy is a black hole. It returns the delay of replies.
-func (p *Proxy) passes() time.Duration {
+// passes waits while the proxy is a black hole.
+func (p *Proxy) passes() {
 	for {
 		p.mu.Lock()
-		hole, changed, delay := p.hole, p.changed, p.delay
+		hole, changed := p.hole, p.changed
 		p.mu.Unlock()
 		if !hole {
-			return delay
+			return
 		}
 		<-changed
 	}
+}
+
+func (p *Proxy) replyDelay() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.delay
 }
 
 // A link is the connection of one client through the proxy.
 type link struct {
 	proxy          *Proxy
 	client, server net.Conn
+	dial           func() (net.Conn, error) // opens another connection to the server
 	mu             sync.Mutex
 	lost           fault // fault of the current request
 }
@@ -276,8 +301,14 @@ func (l *link) requests() {
 		if err != nil {
 			return
 		}
-		l.proxy.passes()
-		switch f := l.proxy.meets(args[0]); f {
+		var f fault
+		if l.skips(args) {
+			raw = noScriptRequest
+		} else {
+			l.proxy.passes()
+			f = l.proxy.meets(args)
+		}
+		switch f {
 		case closeBefore:
 			return
 		case dropReply, closeAfter:
@@ -289,6 +320,23 @@ func (l *link) requests() {
 			return
 		}
 	}
+}
+
+// skips reports whether a request begins a NOSCRIPT round trip that would meet a fault or the black hole.
+func (l *link) skips(args []string) bool {
+	p := l.proxy
+	p.mu.Lock()
+	f, isWanted, hole := p.armed, p.armed.wants(args), p.hole
+	p.mu.Unlock()
+	if !isWanted && !hole || !lacksScript(args, l.dial) {
+		return false
+	}
+	if isWanted {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		f.skipped[args[1]] = true
+	}
+	return true
 }
 
 // replies copies replies to the client. After a lost reply, it copies nothing more, because the
@@ -306,14 +354,11 @@ func (l *link) replies() {
 		if err != nil {
 			return
 		}
-		if d := l.proxy.passes(); d > 0 {
-			time.Sleep(d)
+		if !isNoScript(buf[:n]) {
+			l.proxy.passes()
 		}
+		time.Sleep(l.proxy.replyDelay())
 		l.mu.Lock()
-		if l.lost != 0 && bytes.HasPrefix(buf[:n], []byte("-NOSCRIPT")) {
-			l.proxy.postpone()
-			l.lost = 0
-		}
 		lost := l.lost
 		l.mu.Unlock()
 		switch lost {
@@ -331,53 +376,3 @@ func (l *link) replies() {
 
 // quiet is how long a connection must be silent until the rest of a dropped reply has arrived.
 const quiet = 30 * time.Millisecond
-
-// impatient is a connection whose reads time out after giveUp, whatever their deadlines are.
-type impatient struct {
-	*net.TCPConn
-	mu   sync.Mutex
-	over bool
-}
-
-func (p *Proxy) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-	if err != nil {
-		return nil, err
-	}
-	c := &impatient{TCPConn: conn.(*net.TCPConn)}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.clients[conn.LocalAddr().String()] = c
-	return c, nil
-}
-
-// giveUp makes a client stop waiting for a dropped reply.
-func (p *Proxy) giveUp(client net.Conn) {
-	p.mu.Lock()
-	c := p.clients[client.RemoteAddr().String()]
-	p.mu.Unlock()
-	if c != nil {
-		c.mu.Lock()
-		c.over = true
-		c.mu.Unlock()
-		_ = c.SetReadDeadline(time.Time{})
-	}
-}
-
-// SetReadDeadline implements net.Conn.
-func (c *impatient) SetReadDeadline(t time.Time) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.over {
-		t = time.Unix(1, 0)
-	}
-	return c.TCPConn.SetReadDeadline(t)
-}
-
-// SetDeadline implements net.Conn.
-func (c *impatient) SetDeadline(t time.Time) error {
-	if err := c.SetWriteDeadline(t); err != nil {
-		return err
-	}
-	return c.SetReadDeadline(t)
-}

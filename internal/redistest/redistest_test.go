@@ -74,6 +74,7 @@ func TestProxy(t *testing.T) {
 		require.Equal(t, 10, count())
 		require.Equal(t, 3, p.Hits())
 
+		p.MayMiss()
 		p.DropReplies(1, "set")
 		require.NoError(t, c.Incr(ctx, key).Err(), "another command meets no fault")
 		require.Zero(t, p.Hits())

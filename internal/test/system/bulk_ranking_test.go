@@ -37,11 +37,14 @@ func tiedPlayers(n int, last func()) iter.Seq2[ranking.Entry, error] {
 	}
 }
 
-// beforeScript returns a hook that calls f before the nth script.
-func beforeScript(n int, f func()) redistest.Around {
+// beforeScript returns a hook that calls f before the nth script. It counts EVALSHA, with which each call
+// of a script begins, so the script cache does not change which one that is.
+func beforeScript(t *testing.T, n int, f func()) redistest.Around {
+	fire := redistest.MustFire(t)
 	return func(cmds []redis.Cmder, send func() error) error {
 		if cmds[0].Name() == "evalsha" {
 			if n--; n == 0 {
+				fire()
 				f()
 			}
 		}
@@ -80,10 +83,8 @@ func TestMergeAcrossTakeover(t *testing.T) {
 			client, takeOver := begin(t)
 			source, target := denseBoard(t, client, "{g}day"), denseBoard(t, client, "{g}week")
 			require.NoError(t, source.Replace(ctx, tiedPlayers(members, func() {})))
-			hasTakenOver := false
-			client.AddHook(beforeScript(6, func() { takeOver(); hasTakenOver = true }))
+			client.AddHook(beforeScript(t, 6, takeOver))
 			err := target.Merge(ctx, ranking.Sum, source)
-			require.True(t, hasTakenOver)
 			if err != nil { // the client may need too long to find the new master
 				t.Log(err)
 				require.False(t, rediscall.IsPermanent(err), "%v", err)
@@ -116,7 +117,7 @@ func TestStagedBoardsInAShortOutage(t *testing.T) {
 				pause := sync.OnceFunc(func() { staged.Done(); <-began })
 				if name := fmt.Sprint(tag, ":", i); i < merges {
 					own := network.Client(t, settings)
-					own.AddHook(beforeScript(4, pause))
+					own.AddHook(beforeScript(t, 4, pause))
 					boards[i] = denseBoard(t, own, name)
 					sources := slices.Repeat([]*ranking.Leaderboard{denseBoard(t, own, tag+"source")}, 8)
 					calls[i] = func(ctx context.Context) error { return boards[i].Merge(ctx, ranking.Max, sources...) }

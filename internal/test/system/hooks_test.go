@@ -112,7 +112,7 @@ func TestProxyTimeout(t *testing.T) {
 		var timesOut atomic.Bool
 		rdb := s.Client(t)
 		rdb.AddHook(redistest.Around(func(_ []redis.Cmder, send func() error) error {
-			if err := send(); !timesOut.Swap(false) {
+			if err := send(); redis.HasErrorPrefix(err, "NOSCRIPT") || !timesOut.Swap(false) {
 				return err
 			}
 			return errorReply("upstream failure")
@@ -122,6 +122,7 @@ func TestProxyTimeout(t *testing.T) {
 		for name, op := range app.idempotent() {
 			timesOut.Store(true)
 			assert.NoError(t, op(ctx), name)
+			assert.False(t, timesOut.Load(), "%s has met no timeout", name)
 		}
 		errs := map[string]error{}
 		for name, op := range app.atMostOnce() {
