@@ -15,6 +15,7 @@ import (
 func TestBuildingTheDenseCompanion(t *testing.T) {
 	t.Parallel()
 	s, dense := redistest.Real(t), ranking.Options{Ties: ranking.Dense}
+	s.OnlyOurs(t)
 	c, name, scores := s.Client(t), redistest.ID(), players(4000, func(i int) float64 { return float64(i) / 10 })
 	plain, m := newBoardNamed(t, c, name, nil), modelOf(dense, scores...)
 	require.NoError(t, plain.Replace(background, entriesOf(scores...)))

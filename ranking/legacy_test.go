@@ -16,6 +16,7 @@ import (
 func TestRecordWithoutStamp(t *testing.T) {
 	t.Parallel()
 	s := redistest.Real(t)
+	s.OnlyOurs(t)
 	for _, c := range []*redis.Client{s.Client(t), restricted(t, s, oldACL...)} {
 		name := redistest.ID()
 		b := newBoardNamed(t, c, name, nil)

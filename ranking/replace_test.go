@@ -47,6 +47,7 @@ func TestReplace(t *testing.T) {
 func TestFailedReplaceChangesNothing(t *testing.T) {
 	t.Parallel()
 	s, name := redistest.Real(t), redistest.ID()
+	s.OnlyOurs(t)
 	c, good, old := s.Client(t), entry(0, "last", 1), []ranking.Entry{entry(1, "old", 1)}
 	b := newBoardNamed(t, c, name, &ranking.Options{Ties: ranking.EarliestFirst})
 	fill(t, b, scored{"old", 1})

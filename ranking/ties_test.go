@@ -17,6 +17,7 @@ import (
 func TestOtherOptions(t *testing.T) {
 	t.Parallel()
 	s := redistest.Real(t)
+	s.OnlyOurs(t)
 	for acl, c := range map[string]*redis.Client{"no ACL": s.Client(t), "old ACL": restricted(t, s, oldACL...)} {
 		for _, written := range rules() {
 			for _, opened := range rules() {

@@ -39,7 +39,7 @@ type Network struct {
 func (s *Server) Network(t testing.TB) *Network {
 	t.Helper()
 	n := &Network{
-		options: s.options, closed: make(chan struct{}), conns: map[*relay]struct{}{}, scripts: map[string]string{},
+		options: *s.Options(), closed: make(chan struct{}), conns: map[*relay]struct{}{}, scripts: map[string]string{},
 		unfired: map[<-chan struct{}]string{},
 	}
 	if n.options.Dialer == nil {

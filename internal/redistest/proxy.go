@@ -73,7 +73,7 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	if err != nil {
 		t.Fatalf("listen: %v", err)
 	}
-	p.options = s.options
+	p.options = *s.Options()
 	p.options.Network, p.options.Addr = "tcp", p.Addr()
 	p.mayMiss = false
 	t.Cleanup(func() {

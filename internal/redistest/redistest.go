@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,7 +22,8 @@ type Server struct {
 	Mini *miniredis.Miniredis // nil on a real server
 
 	options redis.Options
-	foreign bool // from REDIS_ADDR: tests must not flush or disturb it
+	foreign bool        // from REDIS_ADDR: tests must not flush or disturb it
+	isUsed  atomic.Bool // whether Options has been called
 
 	mu  sync.Mutex
 	now time.Time // the clock of Mini
@@ -59,22 +61,27 @@ func Real(t testing.TB) *Server {
 	if addr := os.Getenv(addrEnv); addr != "" {
 		return &Server{options: redis.Options{Addr: addr}, foreign: true}
 	}
+	return &Server{options: sharedDatabase(t)}
+}
+
+// sharedDatabase returns the options of an empty database of the shared redis-server, until the test ends.
+func sharedDatabase(t testing.TB) redis.Options {
+	t.Helper()
 	needBinary(t)
 	p, err := shared.server()
 	if err != nil {
 		t.Fatalf("start redis-server: %v", err)
 	}
-	db := shared.takeDB()
-	s := &Server{options: p.options}
-	s.options.DB = db
+	options := p.options
+	options.DB = shared.takeDB()
 	t.Cleanup(func() {
-		c := redis.NewClient(&s.options)
+		c := redis.NewClient(new(options))
 		defer c.Close()
 		if err := c.FlushDB(context.Background()).Err(); err == nil {
-			shared.giveDB(db) // reuse it only if it is empty
+			shared.giveDB(options.DB) // reuse it only if it is empty
 		}
 	})
-	return s
+	return options
 }
 
 // Own starts a redis-server that this test may stop, pause or configure. The args are settings.
@@ -92,17 +99,23 @@ func Own(t testing.TB, args ...string) (*Server, *Process) {
 // IsReal reports whether s is a redis-server, not miniredis.
 func (s *Server) IsReal() bool { return s.Mini == nil }
 
-// OnlyOurs skips the test on the server in REDIS_ADDR, because it disturbs the server or needs
-// exact keys.
+// OnlyOurs keeps a test off the server in REDIS_ADDR, because it disturbs the server or needs exact keys.
+// s becomes a database of the shared redis-server instead. Call OnlyOurs first: the test is skipped if it
+// has already used s, or if there is no redis-server.
 func (s *Server) OnlyOurs(t testing.TB) {
 	t.Helper()
-	if s.foreign {
-		t.Skipf("%s does not run on REDIS_ADDR: it disturbs the server or needs exact keys", t.Name())
+	if !s.foreign {
+		return
 	}
+	if s.isUsed.Load() {
+		t.Skipf("%s does not run on REDIS_ADDR, which it has used before it called OnlyOurs", t.Name())
+	}
+	s.options, s.foreign = sharedDatabase(t), false
 }
 
 // Options returns the options to connect to s.
 func (s *Server) Options() *redis.Options {
+	s.isUsed.Store(true)
 	o := s.options
 	return &o
 }

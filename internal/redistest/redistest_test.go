@@ -40,6 +40,7 @@ func TestDatabasesAreApart(t *testing.T) {
 	ctx := context.Background()
 	a, b := redistest.Real(t), redistest.Real(t)
 	a.OnlyOurs(t)
+	b.OnlyOurs(t)
 	require.NoError(t, a.Client(t).Set(ctx, "key", 1, 0).Err())
 	require.Zero(t, b.Client(t).DBSize(ctx).Val())
 }
@@ -150,7 +151,14 @@ func TestExistingServers(t *testing.T) {
 		s.OnlyOurs(t)
 	})
 	t.Run("disturbed", func(t *testing.T) {
-		redistest.Real(t).OnlyOurs(t)
+		s := redistest.Real(t)
+		s.OnlyOurs(t)
+		require.NoError(t, s.Client(t).FlushDB(ctx).Err())
+	})
+	t.Run("used, and then disturbed", func(t *testing.T) {
+		s := redistest.Real(t)
+		s.Client(t)
+		s.OnlyOurs(t)
 		t.Error("what disturbs a server ran on one of others")
 	})
 	require.EqualValues(t, 1, theirs.Exists(ctx, "theirs").Val(), "nothing is flushed")

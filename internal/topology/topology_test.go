@@ -16,7 +16,9 @@ import (
 
 func TestKindsOfClient(t *testing.T) {
 	t.Parallel()
-	redistest.Real(t).OnlyOurs(t) // a given cluster has any number of primaries
+	primariesOf := func(c *redistest.Cluster) int { // a cluster in REDIS_CLUSTER_ADDRS may have any number
+		return len(redistest.Must[[]redis.ClusterShard](t)(c.Client(t).ClusterShards(t.Context()).Result()))
+	}
 	type kind struct {
 		single, cluster, ring, autoPipeliner bool
 		primaries                            int
@@ -24,8 +26,8 @@ func TestKindsOfClient(t *testing.T) {
 	want := map[string]kind{
 		"client":                     {single: true, primaries: 1},
 		"miniredis":                  {single: true, primaries: 1},
-		"cluster":                    {cluster: true, primaries: 3},
-		"cluster of one":             {cluster: true, primaries: 1},
+		"cluster":                    {cluster: true, primaries: primariesOf(redistest.ThreeMasters(t))},
+		"cluster of one":             {cluster: true, primaries: primariesOf(redistest.OneNode(t))},
 		"ring":                       {ring: true, primaries: 2},
 		"wrapped ring":               {ring: true, primaries: 2},
 		"only the interface":         {primaries: 1},
