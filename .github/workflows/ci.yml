@@ -9,6 +9,7 @@ on:
 permissions:
   contents: read
 env:
+  GO_VERSION: "1.26" # its newest patch release; go.mod would select 1.26.0
   REDISPATTERNS_SLOW: "1" # without it, go test skips the tests that take seconds
 
 jobs:
@@ -17,20 +18,23 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # .ci/compat builds the earlier releases
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
+      - name: Keep the packages from starting their services
+        run: printf '#!/bin/sh\nexit 101\n' | sudo tee /usr/sbin/policy-rc.d && sudo chmod +x /usr/sbin/policy-rc.d
       - run: sudo env "PATH=$PATH" .ci/run
 
-  # All tests on other servers: a single one, and a cluster of three masters. There is no job for an
-  # older Go, because go-redis needs Go 1.26.
+  # All tests on other servers: a single one, and a cluster of three primaries. Tests that start a
+  # redis-server of their own are skipped. There is no job for an older Go, because go-redis needs Go 1.26.
   servers:
     name: ${{ matrix.image }}
     runs-on: ubuntu-latest
-    timeout-minutes: 20
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
@@ -41,36 +45,17 @@ jobs:
           - { image: "valkey/valkey:7.2", kind: valkey }
           - { image: "valkey/valkey:8", kind: valkey }
           - { image: "valkey/valkey:latest", kind: valkey }
-    services:
-      server:
-        image: ${{ matrix.image }}
-        ports: ["6379:6379"]
-    env:
-      REDIS_ADDR: 127.0.0.1:6379
-      REDIS_CLUSTER_ADDRS: 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       # GitHub sets CI=true, with which a missing luacheck is a failure.
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends lua-check
-      - name: Start the cluster
-        run: |
-          for port in 7001 7002 7003; do
-            docker run -d --network host ${{ matrix.image }} \
-              ${{ matrix.kind }}-server --port "$port" --cluster-enabled yes --save ""
-          done
-          cli="docker run --rm --network host ${{ matrix.image }} ${{ matrix.kind }}-cli"
-          for port in 7001 7002 7003; do
-            timeout 30 sh -c "until $cli -p $port ping; do sleep 0.2; done"
-          done
-          IFS=, read -ra nodes <<<"$REDIS_CLUSTER_ADDRS"
-          $cli --cluster create "${nodes[@]}" --cluster-yes
-          for port in 7001 7002 7003; do
-            timeout 30 sh -c "until $cli -p $port cluster info | grep -q cluster_state:ok; do sleep 0.2; done"
-          done
-      - run: go test ./...
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends lua-check redis-tools
+      - run: .ci/servers ./...
+        env:
+          SERVER: docker run --rm --network host ${{ matrix.image }} ${{ matrix.kind }}-server
 
   # Users may build with a newer go-redis than go.mod requires. This job does not run for pull
   # requests, so that a release of go-redis cannot block them.
@@ -79,10 +64,12 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: stable
+      - name: Keep the packages from starting their services
+        run: printf '#!/bin/sh\nexit 101\n' | sudo tee /usr/sbin/policy-rc.d && sudo chmod +x /usr/sbin/policy-rc.d
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server lua-check
       - run: go get github.com/redis/go-redis/v9@latest && go mod tidy
       - run: go vet ./...
@@ -94,9 +81,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: ${{ env.GO_VERSION }}
+          check-latest: true
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
       - run: actionlint
