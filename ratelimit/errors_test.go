@@ -22,8 +22,10 @@ func TestErrorsTellWhetherRedisMayHaveCounted(t *testing.T) {
 					c.heal()
 					l := must(t)(build(c, "x", perDay(9), &ratelimit.Options{Timeout: time.Second}))
 					peek(t, l, "u") // learns the time
-					if c.set(refuses); hangs {
+					if hangs {
 						c.set(c.replyTime(never))
+					} else {
+						c.set(refuses)
 					}
 					err, unknown := everyCall(l, "secret")[op](ctx), hangs && op != "peek"
 					require.Equal(t, unknown, errors.Is(err, ratelimit.ErrNoReply), "%s: %v", name, err)
