@@ -282,6 +282,9 @@ func TestWatchersOutlastAnOutage(t *testing.T) {
 				})
 			}
 			redistest.Sleep(time.Second)
+			if outage == redistest.ReadOnly {
+				network.MayMiss() // watchers only read
+			}
 			<-network.Interrupt(outage, 2*time.Second)
 			fill(t, newBoardNamed(t, s.Client(t), "game", nil), scored{"alice", 1})
 			wg.Wait()
