@@ -76,17 +76,49 @@ var boardsTop = command{
 	name: "boards top", args: []string{"NAME"},
 	summary: "show the best members of a board or a window",
 	details: `Shows the best members of a board, and names its windows. It recognizes Dense and
-EarliestFirst. Other boards rank as ByName, and shards as package sharded does.`,
+EarliestFirst. Shards rank as package sharded does. Other boards rank as ByName
+unless you pass -ties, because a board does not record Competition.`,
 	example: "game -n 3 -window 2026-08-09",
-	flags:   []string{"n", "lowest-first", "window"},
+	flags:   []string{"n", "lowest-first", "window", "ties"},
 	prefix:  optionsPrefix(boardfmt.DefaultPrefix).orNoPrefix(),
 	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
-		top, err := in.TopOfBoard(ctx, r.prefix, r.args[0], inspect.TopQuery{N: r.n, LowestFirst: r.lowestFirst, Window: r.window})
+		top, err := in.TopOfBoard(ctx, r.prefix, r.args[0], boardQuery(r))
 		return report{json: topDocument(top), text: func(p *page) {
 			printTop(p, top)
 			if r.n == defaultRows && top.Members > r.n {
 				p.say("Only the best %d are shown: -n shows more.", r.n)
 			}
+		}}, err
+	},
+}
+
+// tiesRules has the values of -ties.
+var tiesRules = map[string]*ranking.Ties{"byname": new(ranking.ByName), "competition": new(ranking.Competition), "dense": new(ranking.Dense)}
+
+func boardQuery(r request) inspect.TopQuery {
+	return inspect.TopQuery{N: r.n, LowestFirst: r.lowestFirst, Window: r.window, Ties: tiesRules[strings.ToLower(r.ties)]}
+}
+
+var boardsShow = command{
+	name: "boards show", args: []string{"NAME", "MEMBER"},
+	summary: "show the rank and the score of one member",
+	details: `Shows the rank and the score of one member, on a board or in a window. It ranks as
+boards top does, which also lists the windows. A board does not record
+Competition, so pass -ties competition if the application uses that rule.`,
+	example: "game player:alice -window 2026-W32 -ties competition",
+	flags:   []string{"lowest-first", "window", "ties"},
+	prefix:  optionsPrefix(boardfmt.DefaultPrefix).orNoPrefix(),
+	run: func(ctx context.Context, in *inspect.Inspector, r request) (report, error) {
+		s, err := in.StandingOnBoard(ctx, r.prefix, r.args[0], r.args[1], boardQuery(r))
+		document := struct {
+			inspect.BoardStanding
+			Score jsonScore `json:"score"`
+		}{s, jsonScore(s.Score)}
+		return report{json: document, text: func(p *page) {
+			printTop(p, inspect.BoardTop{
+				Members: s.Members, Shards: s.Shards, Ties: s.Ties, LowestFirst: s.LowestFirst,
+				Entries: []ranking.Entry{{Rank: s.Rank, Member: s.Member, Score: s.Score}},
+			})
 		}}, err
 	},
 }

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/ranking"
 	"github.com/redispatterns/redispatterns/ranking/sharded"
@@ -62,6 +65,71 @@ func TestInfiniteScoreInJSON(t *testing.T) {
 	require.NoError(t, c.Do(t.Context(), "zadd", "ranking:game", "inf", "eve", 1.5, "ann").Err())
 	require.JSONEq(t, `{"name": "game", "members": 2, "ties": "ByName", "lowest_first": false,
 		"entries": [{"rank": 1, "member": "eve", "score": "+Inf"}, {"rank": 2, "member": "ann", "score": 1.5}]}`, o.text("boards top game -json"))
+	require.Equal(t, "+Inf", decoded[map[string]any](o, "boards show game eve")["score"])
 	require.JSONEq(t, `{"name": "game", "member": "eve", "applied": true, "scores": [{"key": "ranking:game", "score": "+Inf"}]}`,
 		o.text("boards remove game eve -apply -json"))
+}
+
+// Each member's rank must be the one that the application sees.
+func TestShowAndTies(t *testing.T) {
+	t.Parallel()
+	c, o := restricted(t)
+	ctx, now := t.Context(), time.Now().UTC()
+	rules := map[string]ranking.Ties{"byname": ranking.ByName, "competition": ranking.Competition, "dense": ranking.Dense, "first": ranking.EarliestFirst}
+	members, scores := []string{"ann", "bob", "eve", "joe"}, map[string]float64{"ann": 5, "bob": 5, "eve": 1.5, "joe": 9}
+	requireRanks := func(args string, want []ranking.Entry) {
+		t.Helper()
+		require.Equal(t, want, decoded[inspect.BoardTop](o, "boards top "+args).Entries, args)
+		for _, entry := range want {
+			require.Equal(t, entry, decoded[ranking.Entry](o, "boards show "+args+" "+entry.Member), args)
+		}
+		o.expect(exitNotFound, "boards show "+args+" an*")
+	}
+	for rule, ties := range rules {
+		for flag, order := range map[string]ranking.Order{"": ranking.HighestFirst, " -lowest-first": ranking.LowestFirst} {
+			name := fmt.Sprint(rule, order)
+			windows := redistest.Must[*ranking.Windows](t)(ranking.NewWindows(c, name, []ranking.Window{{Period: ranking.AllTime}, {Period: ranking.Daily}},
+				&ranking.Options{Ties: ties, Order: order, Timeout: patient}))
+			for _, member := range members {
+				_, err := windows.Set(ctx, now, member, scores[member])
+				require.NoError(t, err)
+			}
+			want := redistest.Must[[]ranking.Entry](t)(windows.Board(ranking.AllTime).Top(ctx, 10))
+			for _, args := range []string{name + flag, name + flag + " -window " + now.Format(time.DateOnly)} {
+				if ties == ranking.EarliestFirst || ties == ranking.Dense {
+					requireRanks(args, want)
+					require.Contains(t, o.expect(exitFailure, "boards show "+args+" ann -ties competition").stderr, "contradicts Competition")
+					o.expect(exitFailure, "boards top "+args+" -ties byname")
+				}
+				if ties != ranking.EarliestFirst {
+					requireRanks(args+" -ties "+rule, want)
+				}
+			}
+		}
+	}
+	keys := c.DBSize(ctx).Val()
+	require.Equal(t, "RANK  MEMBER  SCORE\n3     eve     1.5\n\n4 members, highest first, ranked as Dense.\n", o.text("boards show byname0 eve -ties Dense"))
+	require.Equal(t, keys, c.DBSize(ctx).Val(), "reading builds no index")
+
+	big := redistest.Must[*sharded.Leaderboard](t)(sharded.New(c, "big", 4, &sharded.Options{Timeout: patient}))
+	require.NoError(t, big.SetMany(ctx, scores))
+	want := redistest.Must[[]ranking.Entry](t)(big.Top(ctx, 10))
+	requireRanks("big -ties competition", want)
+	o.expect(exitFailure, "boards show big ann -ties dense")
+	require.EqualValues(t, 1, c.Del(ctx, "ranking:~shards:{ranking:big}").Val())
+	requireRanks("big", want)
+	require.JSONEq(t, `{"name": "big", "member": "ann", "rank": 2, "score": 5, "members": 4, "shards": 4, "ties": "Competition", "lowest_first": false}`,
+		o.text("boards show big ann -json"))
+}
+
+func TestShowSaysWhereTheMemberMayBe(t *testing.T) {
+	t.Parallel()
+	c, o := restricted(t)
+	require.NoError(t, c.ZAdd(t.Context(), "ranking:~daily:{ranking:days}:2026-08-09", redis.Z{Member: "ann"}).Err())
+	require.Contains(t, o.expect(exitNotFound, "boards show days ann").stderr, "choose one with -window")
+
+	board := redistest.Must[*ranking.Leaderboard](t)(ranking.New(c, "game", &ranking.Options{Prefix: "ranking:eu:", Ties: ranking.Dense, Timeout: patient}))
+	redistest.Must[ranking.Update](t)(board.Set(t.Context(), "ann", 1))
+	require.Contains(t, o.expect(exitFailure, "boards show eu:game ann").stderr, `use the name "game" with -prefix "ranking:eu:"`)
+	require.Contains(t, o.text("boards show game ann -prefix ranking:eu:"), "ranked as Dense")
 }

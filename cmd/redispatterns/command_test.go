@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 	"unicode"
 
 	"github.com/redis/go-redis/v9"
@@ -25,18 +26,28 @@ func storeEverywhere(t *testing.T, c redis.UniversalClient, name string) [][]str
 	limiter, err := ratelimit.NewTokenBucket(c, "api", ratelimit.PerHour(1), &ratelimit.Options{Timeout: patient})
 	require.NoError(t, err)
 	exhaust(t, limiter, name, 1)
-	redistest.Must[*lock.Lease](t)(newLocker(t, c, lock.Options{Label: name}).Mutex(name).Lock(t.Context()))
+	locks := newLocker(t, c, lock.Options{Label: name})
+	finish(t, locks.Once("report", time.Hour), name)
+	redistest.Must[*lock.Lease](t)(locks.Mutex(name).Lock(t.Context()))
 	redistest.Eventually(t, func() bool { return len(c.Keys(t.Context(), "lock:~label:*").Val()) == 1 }, "the label is stored")
 	board := redistest.Must[*ranking.Leaderboard](t)(ranking.New(c, name, &ranking.Options{Ties: ranking.Dense, Timeout: patient}))
 	redistest.Must[ranking.Update](t)(board.Set(t.Context(), name, 1))
 	calls := [][]string{
 		{"usage"}, {"sessions", "list", name, "-data"}, {"sessions", "end", name}, {"limits", "show", "api", name},
 		{"limits", "reset", "api", name}, {"locks", "list"}, {"locks", "show", name}, {"locks", "release", name},
-		{"limits", "list"},
+		{"limits", "list"}, {"locks", "forget", "report", name}, {"boards", "show", name, name},
 		{"boards", "list"}, {"boards", "top", name}, {"boards", "remove", name, name},
 	}
 	require.Len(t, calls, len(commands))
 	return calls
+}
+
+// finish does the work with an ID, and reports whether it had yet to be done.
+func finish(t *testing.T, once *lock.Once, id string) (called bool) {
+	t.Helper()
+	_, called, err := once.Result(t.Context(), id, func(context.Context) ([]byte, error) { return []byte("x"), nil })
+	require.NoError(t, err)
+	return called
 }
 
 func requireHarmless(t *testing.T, text string) {
@@ -85,7 +96,7 @@ func TestMissingThings(t *testing.T) {
 	for _, name := range []string{"user42", "user42*", "*", "x\x1b\nforged"} {
 		for _, line := range []string{
 			"sessions list", "sessions end", "sessions end -apply", "limits show api", "limits reset -apply api", "locks show",
-			"limits reset -all -apply",
+			"limits reset -all -apply", "limits reset api -all -apply -rule", "locks forget -apply report", "boards show user420",
 			"locks release -apply", "boards top", "boards remove -apply user420",
 		} {
 			got := o.expect(exitNotFound, line, name)

@@ -16,9 +16,9 @@ type request struct {
 	args        []string
 	addressOnly bool // whether args is just an IP address; see command.acceptsAddress
 
-	url, prefix, namespace, rule, window string
-	json, apply, all, data, lowestFirst  bool
-	n                                    int
+	url, prefix, namespace, rule, window, ties string
+	json, apply, all, data, lowestFirst        bool
+	n                                          int
 
 	given map[string]bool // text flags that were on the command line
 }
@@ -43,6 +43,7 @@ func allFlags(r *request) *flag.FlagSet {
 	text(&r.namespace, "namespace", "the `NAMESPACE` in the limiters' options")
 	text(&r.rule, "rule", "reset only this `RULE` of a limiter from NewRules")
 	text(&r.window, "window", "show the window with this `LABEL`, such as 2026-08-09 or 2026-W32")
+	text(&r.ties, "ties", "rank equal scores by this `RULE`: byname, competition or dense")
 	f.BoolVar(&r.json, "json", false, "print one JSON document instead of a table")
 	f.BoolVar(&r.apply, "apply", false, "make the change instead of printing what it would be")
 	f.BoolVar(&r.all, "all", false, "") // Each command explains its own.
@@ -106,8 +107,8 @@ func (c command) parse(args []string) (request, error) {
 		return r, fmt.Errorf("%s must not be empty", names[empty])
 	case strings.HasPrefix(c.name, "limits ") && r.given["prefix"] && r.given["namespace"]:
 		return r, errors.New("-prefix is the whole prefix, so it excludes -namespace")
-	case r.all && r.given["rule"]:
-		return r, errors.New("-all resets all rules, so it excludes -rule")
+	case r.given["ties"] && tiesRules[strings.ToLower(r.ties)] == nil:
+		return r, errors.New("-ties must be byname, competition or dense")
 	case r.n < 1:
 		return r, errors.New("-n must be at least 1")
 	case r.url == "":

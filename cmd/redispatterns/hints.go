@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -19,10 +20,22 @@ func whereElse(ctx context.Context, in *inspect.Inspector, r request) (hints []s
 	if r.namespace != "" && !strings.HasSuffix(r.namespace, ":") {
 		hints = append(hints, fmt.Sprintf("the namespace has no final colon, so try -namespace %q", r.namespace+":"))
 	}
-	for _, db := range in.OtherDatabases(ctx) {
+	databases, err := in.OtherDatabases(ctx)
+	if errors.Is(err, inspect.ErrCutShort) {
+		hints = append(hints, fmt.Sprintf("the search for other databases %s, but redispatterns usage names them", howSearchEnded(err)))
+	}
+	for _, db := range databases {
 		hints = append(hints, fmt.Sprintf("database %d has keys too, so try a URL that ends in /%[1]d", db))
 	}
 	return hints
+}
+
+// howSearchEnded describes the error of a search for a hint, as the predicate of a sentence.
+func howSearchEnded(err error) string {
+	if errors.Is(err, inspect.ErrCutShort) {
+		return "was " + message(err)
+	}
+	return "failed: " + message(err)
 }
 
 // sayEach prints a paragraph for each prefix of a list. The format takes the prefix.

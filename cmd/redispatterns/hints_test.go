@@ -118,6 +118,8 @@ func TestRunningOnceIsNotNobody(t *testing.T) {
 		require.NotContains(t, got, "nobody")
 		require.NotContains(t, got, token[:18])
 	}
+	require.Contains(t, o.expect(exitNotFound, "locks forget report monday -apply").stderr, `still running on "worker-7"`)
+	require.Equal(t, token, c.Get(t.Context(), "lock:~once:report:monday").Val())
 	require.Contains(t, o.expect(exitNotFound, "locks show rep").stderr, "nobody holds it")
 }
 

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
@@ -87,4 +89,65 @@ func TestResetOfOneRuleNamesTheOthers(t *testing.T) {
 	exhaust(t, plan, "u", 1)
 	require.Contains(t, o.expect(exitNotFound, "limits reset plan u -rule hourly -apply").stderr, `["hour" "long"]`)
 	require.Contains(t, o.text("limits reset plan u -rule hour -apply"), `The count of the rule "long" remains: omit -rule`)
+}
+
+func TestDryRunUnderASharedPrefix(t *testing.T) {
+	t.Parallel()
+	s, c, o := ownServer(t)
+	today := s.MidHour(t).UTC().Truncate(24 * time.Hour)
+	opts, day := &ratelimit.Options{Prefix: "myapp:", Timeout: patient}, today.Format(time.DateOnly)
+	api := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewFixedWindow(c, "api", ratelimit.Daily(1, nil), opts))
+	plan := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewRules(c, "plan", []ratelimit.Rule{
+		{Name: "hour", Limit: ratelimit.PerHour(1)}, {Name: "month", Limit: ratelimit.Monthly(9, nil)},
+	}, opts))
+	exhaust(t, plan, "u", 1)
+	for i := range 50 {
+		exhaust(t, api, fmt.Sprint("user", i), 1)
+	}
+	kept, lookalike := "myapp:signups:"+day, "myapp:visits:"+day
+	require.NoError(t, c.Set(t.Context(), kept, 812, 48*time.Hour).Err())
+	require.NoError(t, c.SetArgs(t.Context(), lookalike, 7, redis.SetArgs{ExpireAt: today.AddDate(0, 0, 1)}).Err())
+
+	dry := o.text("limits reset -prefix myapp: -all")
+	require.Regexp(t, `(?s)rules "hour", "month".*1 further key.*cannot be told apart.*\nKEY\nmyapp:u\nmyapp:user\d+:`+day+"\n"+lookalike+"\n$", dry)
+	require.Len(t, decoded[map[string]any](o, "limits reset -prefix myapp: -all")["sample"], 3)
+	o.expect(exitNotFound, "limits reset -prefix myapp: signups -apply")
+	require.NotContains(t, dry+o.text("limits reset -prefix myapp: -all -apply"), "another")
+	require.Equal(t, []string{kept}, c.Keys(t.Context(), "*").Val())
+}
+
+func TestResetOfOneRuleForEverybody(t *testing.T) {
+	t.Parallel()
+	c, o := restricted(t)
+	opts, long := &ratelimit.Options{Timeout: patient, BlockFor: time.Hour}, ratelimit.Limit{Events: 9, Per: 100 * 365 * 24 * time.Hour}
+	limiter := func(rules ...ratelimit.Rule) *ratelimit.Limiter {
+		return redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewRules(c, "plan", rules, opts))
+	}
+	burst := func(per time.Duration) ratelimit.Rule {
+		return ratelimit.Rule{Name: "burst", Limit: ratelimit.Limit{Events: 2, Per: per}, Algorithm: ratelimit.TokenBucket}
+	}
+	plan, quota := limiter(burst(time.Hour), ratelimit.Rule{Name: "quota", Limit: long}), limiter(ratelimit.Rule{Name: "quota", Limit: long})
+	// One key has its rules in a sibling of the hash, and one has the rule in a sibling field.
+	redistest.Must[ratelimit.Result](t)(redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewTokenBucket(c, "plan", long, opts)).Allow(t.Context(), "a}b"))
+	redistest.Must[ratelimit.Result](t)(limiter(burst(2*time.Hour)).Allow(t.Context(), "{tag}*"))
+	keys := []string{"u", "a}b", "{tag}*"}
+	for _, key := range keys {
+		exhaust(t, plan, key, 2)
+	}
+	exhaust(t, quota, "spent", 9)
+
+	require.Contains(t, o.expect(exitNotFound, "limits reset plan -all -rule bursts -apply").stderr, `["burst" "quota"]`)
+	require.Equal(t, `Would reset the rule "burst" of 3 keys, and 3 blocks, with the prefix "ratelimit:plan:". Nothing was changed: add -apply.
+
+The counts of other rules remain: "quota".
+`, o.text("limits reset plan -all -rule burst"))
+	require.False(t, peek(t, plan, "u").Allowed)
+	require.JSONEq(t, `{"prefix": "ratelimit:plan:", "keys": 3, "blocked": 3, "skipped": 0, "applied": true, "spared": ["quota"]}`,
+		o.text("limits reset plan -all -rule burst -apply -json"))
+	for _, key := range keys {
+		require.Equal(t, 2, peek(t, plan, key).Remaining, key)
+		require.Equal(t, 7, peek(t, quota, key).Remaining, key)
+	}
+	require.Contains(t, o.text("limits show plan spent"), "is blocked")
+	o.expect(exitNotFound, "limits reset plan -all -rule burst -apply")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 
 	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
@@ -39,7 +40,7 @@ counts, as after a change of period, counts twice.`,
 				p.say("No limiter has keys that begin with %q. If the application sets Options.Namespace, pass it as -namespace.", scope.Root())
 				p.say(ownPrefixHint)
 			}
-			for _, hint := range namespaceHints(list.OtherNamespaces) {
+			for _, hint := range namespaceHints(list.OtherNamespaces, list.CutShort) {
 				p.say("Hint: %s.", hint)
 			}
 		}}, err
@@ -54,7 +55,7 @@ func ownPrefix(l inspect.LimiterName) string {
 	return l.Prefix
 }
 
-func namespaceHints(namespaces inspect.PrefixList) (hints []string) {
+func namespaceHints(namespaces inspect.PrefixList, cutShort error) (hints []string) {
 	for _, namespace := range namespaces {
 		if namespace == "" {
 			hints = append(hints, "other limiters have no namespace, so omit -namespace to see them")
@@ -64,6 +65,9 @@ func namespaceHints(namespaces inspect.PrefixList) (hints []string) {
 	}
 	if namespaces.IsFull() {
 		hints = append(hints, "there may be more namespaces")
+	}
+	if cutShort != nil {
+		hints = append(hints, "the search for other namespaces "+howSearchEnded(cutShort)+", but redispatterns usage searches all keys for the prefixes in use")
 	}
 	return hints
 }
@@ -101,7 +105,7 @@ func showAddress(ctx context.Context, in *inspect.Inspector, r request) (report,
 		keys = append(keys, counted)
 	}
 	search, err := in.FindLimits(ctx, scope, keys...)
-	hints := namespaceHints(search.OtherNamespaces)
+	hints := namespaceHints(search.OtherNamespaces, search.CutShort)
 	if err == nil && len(search.Limits) == 0 {
 		hints = append(hints, "a limiter with Options.Namespace or Options.Prefix needs -namespace or -prefix")
 		err = fmt.Errorf("counts or a block for %q under %q: %w; %s", keys, scope.Root(), inspect.ErrNotFound, strings.Join(hints, "; "))
@@ -130,7 +134,11 @@ var limitsReset = command{
 With -all instead of KEY, it forgets every key and block of the limiter, long
 quotas included. Events that are counted while it runs may be forgotten too.
 So are the counts of a limiter whose Options.Prefix extends this limiter's
-prefix, as app:login: extends app:, because nothing tells their keys apart.`,
+prefix, as app:login: extends app:, because nothing tells their keys apart.
+If the application shares the prefix, read the keys that the dry run names.
+
+With -all and -rule, it forgets that rule's counts for everybody, and lifts the
+blocks of the keys that had such a count. The other rules keep their counts.`,
 	example: "plan user42 -rule hour -apply",
 	flags:   []string{"namespace", "rule", "all", "apply"},
 	prefix:  limiterPrefix,
@@ -164,19 +172,55 @@ prefix, as app:login: extends app:, because nothing tells their keys apart.`,
 }
 
 func resetLimiter(ctx context.Context, in *inspect.Inspector, r request, prefix string) (report, error) {
-	reset, err := in.ResetLimiter(ctx, prefix, r.apply)
+	reset, err := in.ResetLimiter(ctx, prefix, r.rule, r.apply)
 	if errors.Is(err, inspect.ErrNotFound) {
 		err = fmt.Errorf("%w; limits list names the limiters that have keys", err)
 	} else if err != nil && r.apply && reset.Keys+reset.Blocked > 0 {
 		err = fmt.Errorf("the reset is incomplete: %w", err)
 	}
-	return report{json: reset, text: func(p *page) {
-		p.outcome(reset.Applied, "Reset", "reset", "%s and %s with the prefix %q", count(reset.Keys, "key"), count(reset.Blocked, "block"), prefix)
-		if reset.Skipped > 0 {
-			p.say("Skipped %s with this prefix that another limiter or program has written: see limits list, and usage -prefix %q.",
-				count(reset.Skipped, "key"), prefix)
+	return report{json: reset, text: func(p *page) { printLimiterReset(p, reset, r.rule) }}, err
+}
+
+func printLimiterReset(p *page, reset inspect.LimiterReset, rule string) {
+	what := count(reset.Keys, "key") + " and " + count(reset.Blocked, "block")
+	if rule != "" {
+		what = fmt.Sprintf("the rule %q of %s, and %s,", rule, count(reset.Keys, "key"), count(reset.Blocked, "block"))
+	}
+	p.outcome(reset.Applied, "Reset", "reset", "%s with the prefix %q", what, reset.Prefix)
+	if len(reset.Rules) > 1 {
+		p.say("That erases the counts of the rules %s: add -rule to reset only one.", ruleNames(reset.Rules))
+	}
+	if len(reset.Spared) > 0 {
+		p.say("The counts of other rules remain: %s.", ruleNames(reset.Spared))
+	}
+	switch {
+	case reset.Skipped == 0:
+	case reset.MayBeShared: // The keys that were not skipped can be the application's too.
+		p.say("The reset does not cover %s with this prefix: see usage -prefix %q.", count(reset.Skipped, "further key"), reset.Prefix)
+	default:
+		p.say("Skipped %s with this prefix that another limiter or program has written: see limits list, and usage -prefix %q.",
+			count(reset.Skipped, "key"), reset.Prefix)
+	}
+	if len(reset.Sample) > 0 {
+		p.say("The application may share this prefix. Its own keys cannot be told apart from the limiter's if they are named " +
+			"and expire alike, and would be deleted too. Check this sample before you add -apply:")
+		rows := [][]string{{"KEY"}}
+		for _, key := range reset.Sample {
+			rows = append(rows, []string{key})
 		}
-	}}, err
+		p.table(rows)
+	}
+}
+
+func ruleNames(rules inspect.PrefixList) string {
+	var names []string
+	for _, rule := range rules {
+		names = append(names, strconv.Quote(rule))
+	}
+	if rules.IsFull() {
+		names = append(names, "and perhaps more")
+	}
+	return strings.Join(names, ", ")
 }
 
 // clientIPKey returns the key under which ClientIP counts an address, and whether the text is an address.

@@ -36,8 +36,8 @@ var commands = []command{
 	usageCommand,
 	sessionsList, sessionsEnd,
 	limitsList, limitsShow, limitsReset,
-	locksList, locksShow, locksRelease,
-	boardsList, boardsTop, boardsRemove,
+	locksList, locksShow, locksRelease, locksForget,
+	boardsList, boardsTop, boardsShow, boardsRemove,
 }
 
 func main() {

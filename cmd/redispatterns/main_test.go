@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redispatterns/redispatterns/cmd/redispatterns/internal/inspect"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 )
 
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	logging.Disable()
+	inspect.HintTime = patient // A pause of the machine must not cut a hint short.
 	redistest.Main(m)
 }
 

@@ -96,9 +96,12 @@ var symptoms = map[string]symptom{
 		for _, key := range keys {
 			exhaust(t, plan, key, 100)
 		}
+		month := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewRules(c, "plan",
+			[]ratelimit.Rule{{Name: "month", Limit: ratelimit.Monthly(5000, nil)}}, &ratelimit.Options{Timeout: patient}))
 		return func(string) {
 			for _, key := range keys {
 				require.Equal(t, 100, peek(t, plan, key).Remaining)
+				require.Equal(t, 4900, peek(t, month, key).Remaining)
 			}
 		}
 	},
@@ -143,6 +146,22 @@ var symptoms = map[string]symptom{
 			require.NoError(t, <-next)
 			redistest.Eventually(t, func() bool { return !stuck.Held() }, "the holder is told")
 		}
+	},
+	"A job must run again": func(t *testing.T, c redis.UniversalClient) func(string) {
+		reports := newLocker(t, c, lock.Options{}).Once("sales-report", 48*time.Hour)
+		finish(t, reports, "2026-08-08")
+		finish(t, reports, "2026-08-09")
+		return func(string) {
+			require.False(t, finish(t, reports, "2026-08-08"))
+			require.True(t, finish(t, reports, "2026-08-09"))
+		}
+	},
+	"Players dispute a rank": func(t *testing.T, c redis.UniversalClient) func(string) {
+		const week = "ranking:~weekly:{ranking:league}:2026-W32"
+		require.NoError(t, c.ZAdd(t.Context(), week,
+			redis.Z{Member: "carol", Score: 990}, redis.Z{Member: "bob", Score: 870}, redis.Z{Member: "alice", Score: 870}).Err())
+		require.NoError(t, c.Expire(t.Context(), week, time.Hour).Err())
+		return func(output string) { require.Regexp(t, `\n2 +alice +870\n`, output) }
 	},
 	"A cheater leads a board": func(t *testing.T, c redis.UniversalClient) func(string) {
 		game := redistest.Must[*ranking.Windows](t)(ranking.NewWindows(c, "game",
@@ -264,7 +283,7 @@ func TestRunbookOnACluster(t *testing.T) {
 	for _, addr := range cluster.Addrs {
 		admin := redis.NewClient(&redis.Options{Addr: addr})
 		t.Cleanup(func() { _ = admin.Close() })
-		addOperator(t, admin, "cluster")
+		addOperator(t, admin, `\S+ '\+cluster\|shards'`) // the rules for every user of a Cluster
 	}
 	runRunbook(operator{t, operatorLogin + cluster.Addrs[0]}, cluster.Client(t), checkSection)
 }

@@ -91,7 +91,11 @@ prefix, and names the Stores that remain. To confirm, repeat the command without
 type otherStores struct {
 	Prefixes inspect.PrefixList `json:"other_stores,omitempty"`
 	Error    string             `json:"other_stores_error,omitempty"`
+
+	searchErr error
 }
+
+const allStoresHint = "sessions end -all, without -apply, searches all keys and names every Store"
 
 // findOtherStores searches after a command for one user, and adds the result to its error if that is "not found".
 // A failed search does not fail the command, whose own work is done.
@@ -100,7 +104,7 @@ func findOtherStores(ctx context.Context, in *inspect.Inspector, r request, comm
 		return otherStores{}, commandErr
 	}
 	prefixes, err := in.OtherStoresOf(ctx, r.prefix, r.args[0])
-	others := otherStores{Prefixes: prefixes}
+	others := otherStores{Prefixes: prefixes, searchErr: err}
 	if err != nil {
 		others.Error = message(err)
 	}
@@ -109,7 +113,7 @@ func findOtherStores(ctx context.Context, in *inspect.Inspector, r request, comm
 			commandErr = fmt.Errorf("%w; the user has sessions under -prefix %q", commandErr, prefix)
 		}
 		if err != nil {
-			commandErr = fmt.Errorf("%w; the search for other Stores failed: %v", commandErr, err)
+			commandErr = fmt.Errorf("%w; the search for other Stores %s; %s", commandErr, howSearchEnded(err), allStoresHint)
 		}
 	}
 	return others, commandErr
@@ -117,8 +121,8 @@ func findOtherStores(ctx context.Context, in *inspect.Inspector, r request, comm
 
 func (o otherStores) print(p *page) {
 	p.sayEach(o.Prefixes, "The user has sessions in another Store: repeat this with -prefix %q.")
-	if o.Error != "" {
-		p.say("Other Stores need a call with their -prefix. The search for them failed: %s", o.Error)
+	if o.searchErr != nil {
+		p.say("Other Stores need a call with their -prefix. The search for them %s; %s.", howSearchEnded(o.searchErr), allStoresHint)
 	}
 }
 
@@ -132,6 +136,9 @@ func endEverybody(ctx context.Context, in *inspect.Inspector, r request) (report
 		const remains = "The sessions of another Store remain: repeat this with -prefix %q."
 		p.sayEach(logout.Spared, remains)
 		p.sayEach(logout.Elsewhere, remains)
+		if logout.SearchError != "" {
+			p.say("The search for other Stores was %s; %s.", logout.SearchError, allStoresHint)
+		}
 		if logout.Unreadable {
 			p.say("The ACL hides other keys that are named like sessions. Another Store may remain: grant its keys, and pass its -prefix.")
 		}

@@ -11,10 +11,11 @@ import (
 	"github.com/redispatterns/redispatterns/ranking/sharded"
 )
 
-// A TopQuery selects the rows of TopOfBoard.
+// A TopQuery selects the rows of TopOfBoard. StandingOnBoard takes it too, and ignores N.
 type TopQuery struct {
 	N           int
 	LowestFirst bool
+	Ties        *ranking.Ties // nil for the rule that the board records
 
 	// Window is a label such as "2026-08-09", or "" for the board itself. It may follow its period, as in
 	// "weekly:2026-08-09". That selects the week if a day has the same label.
@@ -48,7 +49,7 @@ func (in *Inspector) TopOfBoard(ctx context.Context, prefix, name string, q TopQ
 	if q.N < 1 {
 		return BoardTop{}, fmt.Errorf("n is %d, must be at least 1", q.N)
 	}
-	top, part := BoardTop{Name: name, LowestFirst: q.LowestFirst}, b.whole()
+	top, part := BoardTop{Name: name}, b.whole()
 	if q.Window != "" {
 		part, top.Members, err = b.window(ctx, q.Window)
 		top.Window = part.Window.Name()
@@ -58,10 +59,14 @@ func (in *Inspector) TopOfBoard(ctx context.Context, prefix, name string, q TopQ
 	if err != nil {
 		return BoardTop{}, err
 	}
-	if top.Shards > 0 {
-		return top, b.rankShards(ctx, q.N, &top)
+	part.Shards = top.Shards
+	board, err := b.ranked(ctx, part, q)
+	if err != nil {
+		return top, err
 	}
-	return top, b.rank(ctx, part, q.N, &top)
+	top.Ties, top.LowestFirst = tiesNames[board.ties], board.order == ranking.LowestFirst
+	top.Entries, err = board.Top(ctx, q.N)
+	return top, err
 }
 
 // describe sets the size, the shards and the windows of the board.
@@ -104,50 +109,55 @@ func (b namedBoard) window(ctx context.Context, label string) (boardfmt.Key, int
 			return part, sizes[part], nil
 		}
 	}
-	survey, _ := b.survey(ctx) // It only adds a hint, so its failure must not change the error.
-	return boardfmt.Key{}, 0, survey.explain(fmt.Errorf("window %q of board %q: %w; without -window, the command lists the windows", label, b.name, ErrNotFound))
+	survey := b.glance(ctx)
+	return boardfmt.Key{}, 0, survey.explain(fmt.Errorf("window %q of board %q: %w; boards top NAME, without -window, lists the windows", label, b.name, ErrNotFound))
 }
 
-func (b namedBoard) rank(ctx context.Context, part boardfmt.Key, n int, top *BoardTop) error {
-	opts, err := b.storedOptions(ctx, part.Window)
-	if err != nil {
-		return err
+var tiesNames = map[ranking.Ties]string{
+	ranking.ByName: "ByName", ranking.Competition: "Competition", ranking.Dense: "Dense", ranking.EarliestFirst: "EarliestFirst",
+}
+
+// A reader is a Leaderboard of package ranking or sharded.
+type reader interface {
+	Top(ctx context.Context, n int) ([]ranking.Entry, error)
+	Get(ctx context.Context, member string) (ranking.Standing, error)
+}
+
+// A rankedBoard is an open board with the rules by which it ranks.
+type rankedBoard struct {
+	reader
+	ties  ranking.Ties
+	order ranking.Order
+}
+
+// ranked opens the board, a window, or all shards if part.Shards is set. It fails if the query contradicts
+// what the board records. A board that records no rule for ties can be ranked by any.
+func (b namedBoard) ranked(ctx context.Context, part boardfmt.Key, q TopQuery) (_ rankedBoard, err error) {
+	opts := ranking.Options{Ties: ranking.Competition} // the only rule of package sharded
+	if part.Shards == 0 {
+		if opts, err = b.storedOptions(ctx, part.Window); err != nil {
+			return rankedBoard{}, err
+		}
 	}
-	if top.LowestFirst {
+	if q.LowestFirst {
 		if opts.Ties == ranking.EarliestFirst && opts.Order == ranking.HighestFirst {
-			return fmt.Errorf("board %q was written with EarliestFirst and HighestFirst, so it cannot be ranked lowest first", b.name)
+			return rankedBoard{}, fmt.Errorf("board %q was written with EarliestFirst and HighestFirst, so it cannot be ranked lowest first", b.name)
 		}
 		opts.Order = ranking.LowestFirst
 	}
-	top.LowestFirst = opts.Order == ranking.LowestFirst
-	switch opts.Ties {
-	case ranking.Dense:
-		top.Ties = "Dense"
-	case ranking.EarliestFirst:
-		top.Ties = "EarliestFirst"
-	default:
-		top.Ties = "ByName"
+	if q.Ties != nil {
+		if opts.Ties != ranking.ByName && opts.Ties != *q.Ties {
+			return rankedBoard{}, fmt.Errorf("board %q ranks ties as %s, which contradicts %s: omit -ties", b.name, tiesNames[opts.Ties], tiesNames[*q.Ties])
+		}
+		opts.Ties = *q.Ties
 	}
-	board, err := b.open(ctx, part, opts)
-	if err != nil {
-		return err
+	board := rankedBoard{ties: opts.Ties, order: opts.Order}
+	if part.Shards > 0 {
+		board.reader, err = sharded.New(b.in.Client, b.name, part.Shards, &sharded.Options{Prefix: b.prefix, Order: opts.Order, Timeout: timeout})
+	} else {
+		board.reader, err = b.open(ctx, part, opts)
 	}
-	top.Entries, err = board.Top(ctx, n)
-	return err
-}
-
-func (b namedBoard) rankShards(ctx context.Context, n int, top *BoardTop) error {
-	opts := &sharded.Options{Prefix: b.prefix, Timeout: timeout}
-	if top.LowestFirst {
-		opts.Order = ranking.LowestFirst
-	}
-	top.Ties = "Competition"
-	board, err := sharded.New(b.in.Client, b.name, top.Shards, opts)
-	if err != nil {
-		return err
-	}
-	top.Entries, err = board.Top(ctx, n)
-	return err
+	return board, err
 }
 
 // boardKey reports whether a key belongs to package ranking, and whether it is always written with a TTL.

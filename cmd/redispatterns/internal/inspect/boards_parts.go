@@ -101,16 +101,33 @@ type boardSurvey struct {
 	sizes     map[boardfmt.Key]int // members of the board, its windows and its shards
 	confirmed bool                 // whether a key shows that the operator has the right prefix
 	other     *BoardName           // another name that a key shows for the same board
+	named     []boardfmt.Key       // windows and shards that a glance has met
+	hintErr   error                // why a glance has ended early
 }
 
 func (s boardSurvey) isMisnamed() bool { return s.other != nil && !s.confirmed }
 
-// explain adds the board's other name to an error.
+// explain adds the board's other name to an error, or says that there may be one.
 func (s boardSurvey) explain(err error) error {
-	if s.other == nil {
-		return err
+	switch {
+	case s.other != nil:
+		return fmt.Errorf("%w; try %s", err, s.other)
+	case s.hintErr != nil:
+		return fmt.Errorf("%w; the search for the board's other keys did not finish (%v), but boards top NAME searches all keys", err, s.hintErr)
 	}
-	return fmt.Errorf("%w; try %s", err, s.other)
+	return err
+}
+
+// glance is like survey within the budget of a hint. It only names the parts, and does not measure them.
+func (b namedBoard) glance(ctx context.Context) (s boardSurvey) {
+	s.hintErr = b.in.searchForHint(ctx, func(ctx context.Context, in *Inspector) error {
+		return in.scan(ctx, b.pattern(), func(keys []string) error {
+			b.noteNames(keys, &s)
+			s.named = append(s.named, b.own(keys)...)
+			return nil
+		})
+	})
+	return s
 }
 
 // survey scans for the keys of b under any prefix, and changes nothing.
@@ -126,24 +143,34 @@ func (b namedBoard) survey(ctx context.Context) (s boardSurvey, err error) {
 
 func (b namedBoard) surveyOnce(ctx context.Context) (boardSurvey, error) {
 	s := boardSurvey{sizes: map[boardfmt.Key]int{}}
-	// A shard's key has only the name, which under a longer prefix is the end of b.name.
-	lastWord := b.name[strings.LastIndexByte(b.name, ':')+1:]
-	err := b.in.scan(ctx, "*~*"+keyscan.Escape(lastWord)+"*", func(keys []string) error {
-		for _, key := range keys {
-			switch name, ok := b.nameShownBy(key); {
-			// A board with NoPrefix whose name begins with "ranking:" has the keys of one with that prefix.
-			case ok && (name.Name == b.name || name.Prefix == b.prefix):
-				s.confirmed = true
-			case ok:
-				s.other = &name
-			}
-		}
+	err := b.in.scan(ctx, b.pattern(), func(keys []string) error {
+		b.noteNames(keys, &s)
 		return b.in.measureBoards(ctx, b.own(keys), s.sizes)
 	})
 	if err != nil {
 		return s, err
 	}
 	return s, b.in.measureBoards(ctx, []boardfmt.Key{b.whole()}, s.sizes)
+}
+
+// pattern matches the windows, shards and companions of b under any prefix.
+func (b namedBoard) pattern() string {
+	// A shard's key has only the name, which under a longer prefix is the end of b.name.
+	lastWord := b.name[strings.LastIndexByte(b.name, ':')+1:]
+	return "*~*" + keyscan.Escape(lastWord) + "*"
+}
+
+// noteNames enters into s under which names the keys show the board.
+func (b namedBoard) noteNames(keys []string, s *boardSurvey) {
+	for _, key := range keys {
+		switch name, ok := b.nameShownBy(key); {
+		// A board with NoPrefix whose name begins with "ranking:" has the keys of one with that prefix.
+		case ok && (name.Name == b.name || name.Prefix == b.prefix):
+			s.confirmed = true
+		case ok:
+			s.other = &name
+		}
+	}
 }
 
 // nameShownBy returns the name of the board that is stored under b.key, if key is one of its windows, shards

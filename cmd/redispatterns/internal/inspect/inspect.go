@@ -9,6 +9,7 @@
 //   - Names are literal. A pattern only narrows a scan, and each key that it finds is parsed.
 //   - A result says what it has left out, so that the command can name the flag that reaches it.
 //   - No command is unbounded, and a scan keeps only what it reports.
+//   - A search that serves only a hint has the fixed budget of hints.go.
 //   - No result or error contains a session's secret or a lock's token.
 //   - Data is changed through the packages' own calls where they exist.
 //
@@ -42,15 +43,9 @@ const (
 
 	// maxListedPrefixes limits a PrefixList.
 	maxListedPrefixes = 20
-
-	// maxHintPages limits a scan that only adds a hint, because scripts repeat a command for thousands of names.
-	maxHintPages = 50
 )
 
-var (
-	errKeysLeft    = fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
-	errTooManyKeys = fmt.Errorf("it stops after about %d keys", maxHintPages*keyscan.Count)
-)
+var errKeysLeft = fmt.Errorf("keys may be left after %d scans: run the command again", maxPasses)
 
 // An Inspector reads and changes the data in one Redis: a server, a Sentinel group or a Cluster.
 type Inspector struct {
@@ -59,12 +54,7 @@ type Inspector struct {
 	// Progress, if set, is called during a scan with the number of matching keys so far.
 	Progress func(keys int)
 
-	maxPages int // limit for each scan; 0 for none
-}
-
-// forHints returns an Inspector whose scans fail with errTooManyKeys in a large database.
-func (in *Inspector) forHints() *Inspector {
-	return &Inspector{Client: in.Client, maxPages: maxHintPages}
+	budget *hintBudget // nil unless the Inspector searches for a hint
 }
 
 // pipeline sends idempotent commands in one round trip; key selects the server whose failures count. A
@@ -72,6 +62,9 @@ func (in *Inspector) forHints() *Inspector {
 func (in *Inspector) pipeline(ctx context.Context, key string, cmds ...redis.Cmder) error {
 	if len(cmds) == 0 {
 		return nil
+	}
+	if err := in.budget.spend(len(cmds)); err != nil {
+		return err
 	}
 	client, err := rediscall.NewClient(in.Client, timeout)
 	if err != nil {
@@ -103,7 +96,11 @@ func isDenied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 // scan calls visit with the keys that match a glob pattern, a page at a time. A key may appear twice.
 // After a failover the scan fails, because visit may have counted what it would see again.
 func (in *Inspector) scan(ctx context.Context, pattern string, visit func(keys []string) error) error {
-	found, pages := 0, 0
+	const commandsPerPage = 2 // SCAN and INFO
+	if err := in.budget.spend(commandsPerPage); err != nil {
+		return err
+	}
+	found := 0
 	for keys, err := range keyscan.Pages(ctx, in.Client, timeout, pattern) {
 		if err != nil {
 			return err
@@ -117,9 +114,8 @@ func (in *Inspector) scan(ctx context.Context, pattern string, visit func(keys [
 		if in.Progress != nil {
 			in.Progress(found)
 		}
-		pages++
-		if pages == in.maxPages {
-			return errTooManyKeys
+		if err := in.budget.spend(commandsPerPage); err != nil { // for the next page
+			return err
 		}
 	}
 	return nil

@@ -113,6 +113,7 @@ type Limiter struct {
 type LimiterList struct {
 	Limiters        []Limiter  `json:"limiters"`
 	OtherNamespaces PrefixList `json:"other_namespaces,omitempty"` // namespaces whose limiters are not listed
+	CutShort        error      `json:"-"`                          // why OtherNamespaces may be incomplete
 }
 
 // Limiters returns the limiters of a scope, sorted by name. It judges keys by their names alone.
@@ -125,8 +126,10 @@ func (in *Inspector) Limiters(ctx context.Context, scope LimiterScope) (LimiterL
 	}
 	err := in.scan(ctx, pattern, func(keys []string) error {
 		now := redis.NewTimeCmd(ctx, "time")
-		if err := in.pipeline(ctx, "", now); err != nil {
-			return err
+		if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, scope.Root()) }) {
+			if err := in.pipeline(ctx, "", now); err != nil {
+				return err
+			}
 		}
 		for _, key := range keys {
 			if !strings.HasPrefix(key, scope.Root()) {
@@ -149,36 +152,42 @@ func (in *Inspector) Limiters(ctx context.Context, scope LimiterScope) (LimiterL
 	for _, name := range slices.SortedFunc(maps.Keys(counts), compareLimiters) {
 		list.Limiters = append(list.Limiters, Limiter{name, *counts[name]})
 	}
+	list.CutShort = namespaces.cutShort
 	return list, err
 }
 
 func compareLimiters(a, b LimiterName) int { return cmp.Compare(a.Name, b.Name) }
 
-// A namespaceSearch collects the namespaces of limiters that are outside a scope.
+// A namespaceSearch collects the namespaces of limiters that are outside a scope, within the budget of a hint.
 type namespaceSearch struct {
-	in    *Inspector
-	found *PrefixList
-	reads int
+	in       *Inspector
+	found    *PrefixList
+	budget   hintBudget
+	cutShort error // set once the budget is used up
 }
 
 // consider adds the namespace of a key that contains limitRoot. The value must be a limiter's, because the start
 // of a foreign key could be a secret.
 func (s *namespaceSearch) consider(ctx context.Context, key string) error {
-	const maxReads = 200 // Another library can have millions of such keys.
 	namespace, rest, _ := strings.Cut(key, limitRoot)
 	name := limiterNameIn(rest)
-	if name == "" || !s.found.wouldAdd(namespace) || s.reads == maxReads {
+	if name == "" || !s.found.wouldAdd(namespace) || s.cutShort != nil {
 		return nil
 	}
-	s.reads++
-	ours, _, _, err := s.in.limiterKeys(ctx, limitfmt.DefaultPrefix(namespace, name), []string{key})
-	if len(ours) > 0 {
-		s.found.add(namespace)
+	err := s.budget.search(ctx, s.in, func(ctx context.Context, in *Inspector) error {
+		page, err := in.limiterKeys(ctx, limitfmt.DefaultPrefix(namespace, name), []string{key})
+		if len(page.ours) > 0 {
+			s.found.add(namespace)
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, ErrCutShort):
+		s.cutShort = err
+	case !isDenied(err):
+		return err
 	}
-	if isDenied(err) {
-		return nil
-	}
-	return err
+	return nil
 }
 
 // A FoundLimit is what one limiter has stored for a key.
@@ -191,28 +200,30 @@ type FoundLimit struct {
 type LimitSearch struct {
 	Limits          []FoundLimit `json:"limits"`
 	OtherNamespaces PrefixList   `json:"other_namespaces,omitempty"` // namespaces that may count the key too
+	CutShort        error        `json:"-"`                          // why OtherNamespaces may be incomplete
 }
 
 // FindLimits returns the counts and blocks that any limiter of a scope has for any of the keys.
 // The keys are IP addresses or networks, which every limiter stores under the same name.
 func (in *Inspector) FindLimits(ctx context.Context, scope LimiterScope, keys ...string) (LimitSearch, error) {
 	search := LimitSearch{Limits: []FoundLimit{}}
+	namespaces := namespaceSearch{in: in, found: &search.OtherNamespaces}
 	for _, key := range keys {
-		if err := in.findLimits(ctx, scope, key, &search); err != nil {
+		if err := in.findLimits(ctx, scope, key, &search, &namespaces); err != nil {
 			return search, err
 		}
 	}
+	search.CutShort = namespaces.cutShort
 	return search, nil
 }
 
-func (in *Inspector) findLimits(ctx context.Context, scope LimiterScope, key string, search *LimitSearch) error {
+func (in *Inspector) findLimits(ctx context.Context, scope LimiterScope, key string, search *LimitSearch, namespaces *namespaceSearch) error {
 	// A key with a colon can pass for a limiter's name, so the limiter without a name reads every match.
 	unnamed, err := in.newLimitReader(ctx, scope.Root(), key)
 	if err != nil {
 		return err
 	}
 	readers := map[LimiterName]*limitReader{{Prefix: scope.Root()}: unnamed}
-	namespaces := namespaceSearch{in: in, found: &search.OtherNamespaces}
 	read := func(redisKey string) error {
 		if !strings.HasPrefix(redisKey, scope.Root()) {
 			return namespaces.consider(ctx, redisKey)

@@ -3,6 +3,7 @@ package inspect_test
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 
 func (s limitSite) resetAll(apply bool) inspect.LimiterReset {
 	s.t.Helper()
-	return redistest.Must[inspect.LimiterReset](s.t)(s.ResetLimiter(s.t.Context(), s.prefix, apply))
+	return redistest.Must[inspect.LimiterReset](s.t)(s.ResetLimiter(s.t.Context(), s.prefix, "", apply))
 }
 
 func (s limitSite) listed() []inspect.Limiter {
@@ -52,7 +53,9 @@ func TestResetLimiter(t *testing.T) {
 			}
 		}
 		for _, apply := range []bool{false, true} {
-			require.Equal(t, inspect.LimiterReset{Prefix: s.prefix, LimiterKeys: want, Skipped: int64(len(foreign)), Applied: apply}, s.resetAll(apply))
+			got := s.resetAll(apply)
+			got.Rules, got.Sample = nil, nil // TestDryRunUnderASharedPrefix checks these.
+			require.Equal(t, inspect.LimiterReset{Prefix: s.prefix, LimiterKeys: want, Skipped: int64(len(foreign)), Applied: apply, MayBeShared: true}, got)
 			for _, key := range keys {
 				for _, l := range limiters {
 					require.Equal(t, apply, s.peek(l, key).Remaining == 10, key)
@@ -160,4 +163,61 @@ func TestTooManyLimiters(t *testing.T) {
 	require.NoError(t, c.Eval(t.Context(), `for i = 0, 10000 do redis.call('SET', 'ratelimit:' .. i .. ':x', 1) end return 0`, nil).Err())
 	_, err := (&inspect.Inspector{Client: c}).Limiters(t.Context(), inspect.LimiterScope{})
 	require.ErrorContains(t, err, "-prefix")
+}
+
+// Under a shared prefix, the expiry of a counter decides. No real key may fail that test.
+func TestResetLimiterReachesEveryWindow(t *testing.T) {
+	inLimitTime(t, func(t *testing.T, s limitSite) {
+		limits := []ratelimit.Limit{ratelimit.PerSecond(99), ratelimit.PerMinute(99), ratelimit.PerHour(99)}
+		for _, per := range []time.Duration{1500 * time.Millisecond, 90 * time.Minute, 24 * time.Hour, 48 * time.Hour, 100 * 365 * 24 * time.Hour} {
+			limits = append(limits, ratelimit.Limit{Events: 99, Per: per})
+		}
+		zones := []*time.Location{time.UTC, time.FixedZone("", 86340), time.FixedZone("", -86340), time.FixedZone("", -1800)}
+		for _, name := range []string{"Europe/London", "Atlantic/Azores", "America/New_York", "Australia/Lord_Howe"} {
+			zones = append(zones, redistest.Must[*time.Location](t)(time.LoadLocation(name)))
+		}
+		for _, zone := range zones {
+			for _, limit := range []ratelimit.Limit{ratelimit.Daily(99, zone), ratelimit.Weekly(99, zone), ratelimit.Monthly(99, zone)} {
+				limits = append(limits, limit, limit.StartingAt(time.Date(1999, 1, 31, 23, 59, 59, 0, zone))) // a Sunday
+			}
+		}
+		// The times are New Year, the end of a day, and a day on which the clocks go back.
+		for _, at := range []string{"2000-01-01T00:00:00Z", "2000-02-29T23:59:59Z", "2000-10-29T00:30:00Z"} {
+			time.Sleep(time.Until(redistest.Must[time.Time](t)(time.Parse(time.RFC3339, at))))
+			for i, limit := range limits {
+				l := s.limiter(ratelimit.NewFixedWindow, limit)
+				s.take(l, fmt.Sprint("busy", i), 20)
+				s.take(l, fmt.Sprint("busy", i), 79)
+			}
+			waiter := s.limiter(ratelimit.NewFixedWindow, ratelimit.PerSecond(1))
+			for range 2 { // The second call leaves a marker and a counter of the next window.
+				redistest.Must[ratelimit.Result](t)(waiter.Wait(t.Context(), "waiter"))
+			}
+			for _, build := range append(slices.Collect(maps.Values(limitAlgorithms)), limitRules) {
+				l := s.limiter(build, limitFor(1))
+				s.take(l, "order:1999-01-01", 10) // The caller's key ends like a window that is long over.
+				s.take(l, "order:1999-01-01", 1)
+			}
+			require.Zero(t, s.resetAll(true).Skipped, at)
+			require.Empty(t, s.Client.Keys(t.Context(), "*").Val(), at)
+		}
+	})
+}
+
+func TestCounterThatOutlivesItsWindowIsKept(t *testing.T) {
+	inLimitTime(t, func(t *testing.T, s limitSite) {
+		const day = 24 * time.Hour
+		counters := map[string]time.Duration{
+			"2000-01-01T00:00": time.Hour, "2000-01-01T00": day, "2000-01-01": 2 * day, "1999-12-31": day, "2000-01-01+09:00": day,
+			"1999-W52": 7 * day, "2000-01": 32 * day, "2000-45": time.Minute, "2000-01-02": 0,
+		}
+		for label, ttl := range counters {
+			require.NoError(t, s.Client.Set(t.Context(), s.prefix+"signups:"+label, 812, ttl).Err())
+		}
+		_, err := s.ResetLimiter(t.Context(), s.prefix, "", true)
+		require.ErrorIs(t, err, inspect.ErrNotFound)
+		_, err = s.ResetLimit(t.Context(), s.prefix, "signups", "", true)
+		require.ErrorIs(t, err, inspect.ErrNotFound)
+		require.Len(t, s.Client.Keys(t.Context(), "*").Val(), len(counters))
+	})
 }

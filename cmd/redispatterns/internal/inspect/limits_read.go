@@ -123,6 +123,7 @@ func (r *limitReader) readKey(ctx context.Context, key string) (states []LimitSt
 	label, isWindow := limitfmt.WindowLabel(key, r.prefix, r.stored)
 	switch {
 	case isWindow && windowHasEnded(label, expires, now): // The counter no longer counts, and expires within seconds.
+	case isWindow && mayShareLimitPrefix(r.prefix) && outlivesWindow(label, expires): // It is the application's own counter.
 	case kind.Val() == "string":
 		value := redis.NewStringCmd(ctx, "getrange", key, 0, limitfmt.MaxState)
 		if err := r.send(ctx, key, value); err != nil {

@@ -1,10 +1,11 @@
 package inspect
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redispatterns/redispatterns/internal/format/boardfmt"
 )
 
 // The counter of a fixed window outlives its window: by one second, or by eleven if the key was busy. So the
@@ -33,22 +34,47 @@ func windowBounds(label string) (start, end time.Time, ok bool) {
 	return start, start.Add(length), length > 0
 }
 
-// livesTooLong reports whether a key with the given reply to PTTL never expires, or outlives the window
-// that its name ends with by more than a day.
-func livesTooLong(label string, pttl int64, now time.Time) bool {
-	if pttl < 0 {
-		return pttl == -1 // -2 means that the key is gone
+// calendarBounds is like windowBounds for a label such as "2026-08-09", "2026-W32" or "2026-08+09:00@15T093000".
+// An anchor delays a window by less than its length, so with one the end is only an upper bound.
+func calendarBounds(label string) (start, end time.Time, ok bool) {
+	label, _, hasAnchor := strings.Cut(label, "@")
+	var offset time.Duration
+	if i := len(label) - len("+09:00"); strings.Contains(label, ":") && i > 0 {
+		hoursAndMinutes := strings.Replace(label[i:], ":", "h", 1) + "m"
+		offset, _ = time.ParseDuration(hoursAndMinutes)
+		label = label[:i]
 	}
-	_, end, ok := windowBounds(label)
-	var year, week int
-	if day, err := time.Parse(time.DateOnly, label); err == nil {
-		end, ok = day.AddDate(0, 0, 1), true
-	} else if month, err := time.Parse("2006-01", label); err == nil {
-		end, ok = month.AddDate(0, 1, 0), true
-	} else if _, err := fmt.Sscanf(label, "%d-W%d", &year, &week); err == nil && len(label) == len("2006-W01") {
-		end, ok = time.Date(year, time.January, 4+7*week, 0, 0, 0, 0, time.UTC), true // January 4 is in week 1.
+	units := 1
+	if hasAnchor {
+		units = 2
 	}
-	return ok && now.UnixMilli()+pttl > end.AddDate(0, 0, 1).UnixMilli()
+	// Leaderboards label their windows in the same way.
+	if start, ok := (boardfmt.Window{Kind: boardfmt.Daily, Label: label}).Begin(); ok {
+		return start.Add(-offset), start.AddDate(0, 0, units).Add(-offset), true
+	}
+	if start, ok := (boardfmt.Window{Kind: boardfmt.Weekly, Label: label}).Begin(); ok {
+		return start.Add(-offset), start.AddDate(0, 0, 7*units).Add(-offset), true
+	}
+	start, ok = boardfmt.Window{Kind: boardfmt.Monthly, Label: label}.Begin()
+	return start.Add(-offset), start.AddDate(0, units, 0).Add(-offset), ok
+}
+
+// mayShareLimitPrefix reports whether the application may keep its own data under a limiter's prefix.
+func mayShareLimitPrefix(prefix string) bool { return !strings.Contains(prefix, limitRoot) }
+
+// outlivesWindow reports whether a counter that expires at the given time, or never if that is zero, cannot be
+// that of the window with the label.
+//
+// The margin covers a busy counter's eleven seconds, a shift of the clocks within a calendar window, and a TTL
+// that was repaired after an outage. Such a TTL is late by the length of the outage, but if that exceeds the
+// length of the window, the counter no longer counts.
+func outlivesWindow(label string, expires time.Time) bool {
+	start, end, ok := windowBounds(label)
+	if !ok {
+		start, end, ok = calendarBounds(label)
+	}
+	margin := min(end.Sub(start), 3*time.Hour) + time.Minute
+	return !ok || expires.IsZero() || expires.After(end.Add(margin))
 }
 
 // windowHasEnded reports whether a window is over. Its counter expires at the given time, or never if that

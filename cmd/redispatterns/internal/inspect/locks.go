@@ -59,19 +59,8 @@ func (in *Inspector) Locks(ctx context.Context, prefix string) (LockList, error)
 	if err := rediskey.CheckPrefix(prefix); err != nil {
 		return LockList{}, err
 	}
-	return in.listLocks(ctx, prefix, "")
-}
-
-// RunningWork returns the running work of a Once. The name may be followed by a colon and an ID.
-func (in *Inspector) RunningWork(ctx context.Context, prefix, name string) ([]Lock, error) {
-	list, err := in.forHints().listLocks(ctx, prefix, lockfmt.OncePrefix+name)
-	return slices.DeleteFunc(list.Locks, func(l Lock) bool { return l.Name != name && l.Name+":"+l.ID != name }), err
-}
-
-// listLocks lists the locks whose keys continue with start after the prefix.
-func (in *Inspector) listLocks(ctx context.Context, prefix, start string) (LockList, error) {
 	list := LockList{Locks: []Lock{}}
-	err := in.scan(ctx, keyscan.Escape(prefix+start)+"*", func(keys []string) error {
+	err := in.scan(ctx, keyscan.Escape(prefix)+"*", func(keys []string) error {
 		var names []string
 		for _, key := range keys {
 			name := strings.TrimPrefix(key, prefix)
@@ -146,12 +135,17 @@ func (in *Inspector) ReleaseLock(ctx context.Context, prefix, name string, apply
 	if err != nil || !apply {
 		return held, err
 	}
-	locks, err := lock.New(in.Client, &lock.Options{Prefix: s.prefix, NoPrefix: s.prefix == "", TTL: timeout})
+	locks, err := in.locker(s.prefix)
 	if err != nil {
 		return held, err
 	}
 	defer locks.Close()
 	return held, locks.Mutex(s.name).ForceUnlock(ctx)
+}
+
+// locker returns a Locker, which the caller must close. An empty prefix stands for lock.Options.NoPrefix.
+func (in *Inspector) locker(prefix string) (*lock.Locker, error) {
+	return lock.New(in.Client, &lock.Options{Prefix: prefix, NoPrefix: prefix == "", TTL: timeout})
 }
 
 // lockKey reports whether key belongs to a Locker with this prefix. Each such key has a TTL.
@@ -177,6 +171,17 @@ const maxLockValue = 1024
 // with a TTL: the state of the other packages, and the companions of a Locker with a longer prefix.
 var otherThanLock = regexp.MustCompile(`^(ratelimit|ranking):|~(fence|label|result|once):`)
 
+var (
+	// onlyForLocks matches a prefix with the word "lock" or "locks". The application may keep its own data under any other.
+	onlyForLocks = regexp.MustCompile(`(?i)(^|[^a-z])locks?([^a-z]|$)`)
+
+	// ourToken matches exactly the tokens that a Locker makes.
+	ourToken = regexp.MustCompile(`^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$`)
+)
+
+// MayShareLockPrefix reports whether the application may keep its own data under a Locker's prefix.
+func MayShareLockPrefix(prefix string) bool { return !onlyForLocks.MatchString(prefix) }
+
 // check returns an error unless s is a lock that is held.
 func (s storedLock) check() error {
 	const noKey, noTTL = -2, -1 // replies to PTTL
@@ -184,14 +189,16 @@ func (s storedLock) check() error {
 	_, isOurToken := lockfmt.LockerID(s.value)
 	isJSON := strings.IndexAny(s.value, "{[") == 0
 	looksLikeToken := len(s.value) <= maxLockValue && !isJSON
-	// A string without a TTL blocks its mutex forever. Under another prefix, it may be the application's data.
-	blocksForever := s.pttl == noTTL && strings.Contains(s.prefix, lockfmt.DefaultPrefix)
-	mayBeForeignLock := (looksLikeToken || blocksForever) && !otherThanLock.MatchString(key)
+	// A string without a TTL blocks its mutex forever, whatever its value.
+	mayBeForeignLock := (looksLikeToken || s.pttl == noTTL) && !otherThanLock.MatchString(key)
 	switch {
 	case !s.isString:
 		return fmt.Errorf("the key %q is no lock: it is not a string", key)
 	case s.pttl == noTTL && s.prefix == "":
 		return fmt.Errorf("the key %q is no lock: it has no TTL; if it is one, pass the start of the key as -prefix", key)
+	case s.pttl == noTTL && MayShareLockPrefix(s.prefix) && !ourToken.MatchString(s.value) && !s.isShared():
+		return fmt.Errorf("the key %q is no lock: it has neither a TTL nor a Locker's token, so it may be the application's data; "+
+			"if you know that it is a lock, delete it with redis-cli", key)
 	case s.pttl == noKey, s.value == "" && s.pttl != noTTL: // An empty value means that it was acquired after the read.
 		return fmt.Errorf("lock %q: %w", s.name, ErrNotFound)
 	case !isOurToken && !s.isShared() && !mayBeForeignLock: // This includes finished work.

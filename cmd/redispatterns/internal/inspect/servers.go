@@ -67,16 +67,24 @@ func (in *Inspector) placement(ctx context.Context) (string, error) {
 	return strings.Join(facts, ""), err
 }
 
-// OtherDatabases returns the server's other databases that have keys. It returns none for a Cluster, which
-// has only one, and none if Redis does not tell.
-func (in *Inspector) OtherDatabases(ctx context.Context) (others []int) {
+// OtherDatabases returns the server's other databases that have keys, within the budget of a hint.
+func (in *Inspector) OtherDatabases(ctx context.Context) (others []int, err error) {
+	err = in.searchForHint(ctx, func(ctx context.Context, in *Inspector) (err error) {
+		others, err = in.otherDatabases(ctx)
+		return err
+	})
+	return others, err
+}
+
+// otherDatabases returns none for a Cluster, which has only one database.
+func (in *Inspector) otherDatabases(ctx context.Context) (others []int, _ error) {
 	_, own, ok := topology.Database(in.Client)
 	if !ok {
-		return nil
+		return nil, nil
 	}
 	info := redis.NewStringCmd(ctx, "info", "keyspace")
 	if err := in.pipeline(ctx, "", info); err != nil {
-		return nil
+		return nil, err
 	}
 	for line := range strings.Lines(info.Val()) {
 		var db int
@@ -84,5 +92,5 @@ func (in *Inspector) OtherDatabases(ctx context.Context) (others []int) {
 			others = append(others, db)
 		}
 	}
-	return others
+	return others, nil
 }

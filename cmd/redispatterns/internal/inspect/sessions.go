@@ -205,28 +205,52 @@ func (in *Inspector) callEndAll(ctx context.Context, prefix, user string, ended 
 	return store.EndAll(ctx, user)
 }
 
-// OtherStoresOf returns the prefixes, apart from the given one, under which a user has sessions. It has to scan.
-func (in *Inspector) OtherStoresOf(ctx context.Context, prefix, user string) (PrefixList, error) {
-	var others PrefixList
+// OtherStoresOf searches for the prefixes, apart from the given one, under which a user has sessions. It has the
+// budget of a hint.
+func (in *Inspector) OtherStoresOf(ctx context.Context, prefix, user string) (others PrefixList, err error) {
 	index := sessionfmt.IndexKey("", user)
-	err := in.forHints().scan(ctx, "?*"+keyscan.Escape(index), func(keys []string) error {
-		for _, key := range keys {
-			other := strings.TrimSuffix(key, index)
-			// If the prefix has a hash tag, the revocation record ends like the index.
-			if other == prefix || strings.Contains(other, "~revoked:") || !others.wouldAdd(other) {
-				continue
+	err = in.searchForHint(ctx, func(ctx context.Context, in *Inspector) error {
+		return in.scan(ctx, "?*"+keyscan.Escape(index), func(keys []string) error {
+			for _, key := range keys {
+				other := strings.TrimSuffix(key, index)
+				// If the prefix has a hash tag, the revocation record ends like the index.
+				if other == prefix || strings.Contains(other, "~revoked:") || !others.wouldAdd(other) {
+					continue
+				}
+				switch found, err := in.hasSession(ctx, other, user); {
+				case found, isDenied(err): // An index that the ACL hides probably has sessions.
+					others.add(other)
+				case err != nil:
+					return err
+				}
 			}
-			found, err := in.sessionsOf(ctx, other, user)
-			switch {
-			case len(found) > 0, isDenied(err): // An index that the ACL hides probably has sessions.
-				others.add(other)
-			case isFailure(err):
-				return err
-			}
-		}
-		return nil
+			return nil
+		})
 	})
 	return others, err
+}
+
+// hasSession reports whether a user has a session under a prefix. It begins with the one that expires last, so
+// one read usually settles that. It fetches more IDs than the budget of a hint lets it read.
+func (in *Inspector) hasSession(ctx context.Context, prefix, user string) (bool, error) {
+	index := sessionfmt.IndexKey(prefix, user)
+	ids := redis.NewStringSliceCmd(ctx, "zrange", index, 0, maxHintCommands, "rev")
+	if err := in.pipeline(ctx, index, ids); err != nil {
+		return false, err
+	}
+	for _, id := range ids.Val() {
+		if !sessionfmt.IsID(id) {
+			continue
+		}
+		hash := redis.NewMapStringStringCmd(ctx, "hgetall", prefix+id)
+		if err := in.pipeline(ctx, prefix+id, hash); err != nil {
+			return false, err
+		}
+		if sessionfmt.IsSession(hash.Val()) && sessionfmt.BelongsTo(hash.Val(), user) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // sessionKey reports whether a key belongs to package session, and whether it should have a TTL.

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -21,10 +22,15 @@ type EverybodyLogout struct {
 	Spared     PrefixList `json:"spared,omitempty"`     // prefixes that begin with the given one
 	Elsewhere  PrefixList `json:"elsewhere,omitempty"`  // all other prefixes
 	Unreadable bool       `json:"unreadable,omitempty"` // whether the ACL hides keys that are named like sessions
+
+	// SearchError says that the lists may lack a Store, because the search was cut short.
+	SearchError string `json:"other_stores_error,omitempty"`
 }
 
 // EndAllSessions ends every session with exactly this prefix that began before the call, with or without a
 // user. Indexes expire by themselves, and revocation records stay in force.
+//
+// Without apply, it is the complete search for Stores. With apply, naming them is a hint.
 func (in *Inspector) EndAllSessions(ctx context.Context, prefix string, apply bool) (EverybodyLogout, error) {
 	if prefix == "" {
 		return EverybodyLogout{}, errEmptySessionPrefix
@@ -39,6 +45,7 @@ type massLogout struct {
 	apply   bool
 	isLater func(created time.Time) bool
 	result  EverybodyLogout
+	hint    hintBudget
 }
 
 // anySessionKey is a glob pattern for the sessions of all Stores.
@@ -80,52 +87,92 @@ func (m *massLogout) run(ctx context.Context) (_ EverybodyLogout, err error) {
 // storeOf returns the prefix of a key that matches anySessionKey.
 func storeOf(key string) string { return key[:len(key)-sessionfmt.IDLen] }
 
-// sparedList returns the list for a Store whose sessions remain, or nil if they are to end.
+// sparedList returns the list for a Store whose sessions remain.
 func (m *massLogout) sparedList(store string) *PrefixList {
-	switch {
-	case !strings.HasPrefix(store, m.prefix):
-		return &m.result.Elsewhere
-	case store != m.prefix:
+	if strings.HasPrefix(store, m.prefix) {
 		return &m.result.Spared
 	}
-	return nil
+	return &m.result.Elsewhere
 }
 
-// earlierSessions returns those keys that are sessions to end, and notes the Stores of the other sessions. A
-// Store is named only after one of its sessions was read: the rest of a foreign key could be a secret.
-func (m *massLogout) earlierSessions(ctx context.Context, keys []string) ([]string, error) {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-		spared := m.sparedList(storeOf(key))
-		return spared != nil && !spared.wouldAdd(storeOf(key))
-	})
-	if len(keys) == 0 {
-		return nil, nil
+// earlierSessions returns those keys that are sessions to end, and notes the Stores of the other sessions.
+func (m *massLogout) earlierSessions(ctx context.Context, keys []string) (found []string, _ error) {
+	var own, others []string
+	for _, key := range keys {
+		if storeOf(key) == m.prefix {
+			own = append(own, key)
+		} else {
+			others = append(others, key)
+		}
 	}
-	cmds := make([]redis.Cmder, len(keys))
-	for i, key := range keys {
-		cmds[i] = redis.NewSliceCmd(ctx, "hmget", key, sessionfmt.FieldVersion, sessionfmt.FieldSecret, sessionfmt.FieldTimes)
-	}
-	if err := m.in.pipeline(ctx, keys[0], cmds...); err != nil && !isDenied(err) {
+	if err := m.noteStores(ctx, others); err != nil {
 		return nil, err
 	}
-	var found []string
-	for i, key := range keys {
-		store := storeOf(key)
-		spared := m.sparedList(store)
-		fields, err := cmds[i].(*redis.SliceCmd).Result()
-		switch {
-		case isDenied(err) && spared != nil: // The operator has not named this Store.
-			m.result.Unreadable = true
-		case isFailure(err):
-			return nil, err
-		case err != nil || slices.Contains(fields, nil): // The key is gone, or is no session.
-		case spared != nil:
-			spared.add(store)
-		case !m.isLater(createdAt(fields[2])):
+	fields, err := m.in.readSessionFields(ctx, own)
+	if err != nil {
+		return nil, err
+	}
+	for i, key := range own {
+		if isSession(fields[i]) && !m.isLater(createdAt(fields[i].Val()[2])) {
 			found = append(found, key)
 		}
 	}
 	return found, nil
+}
+
+// noteStores notes the Stores of keys with other prefixes. A Store is named only after one of its sessions was
+// read: the rest of a foreign key could be a secret.
+func (m *massLogout) noteStores(ctx context.Context, keys []string) error {
+	isNoted := func(key string) bool { return !m.sparedList(storeOf(key)).wouldAdd(storeOf(key)) }
+	read := func(ctx context.Context, in *Inspector, keys []string) error {
+		fields, err := in.readSessionFields(ctx, keys)
+		if err != nil && !isDenied(err) {
+			return err
+		}
+		for i, key := range keys {
+			switch err := fields[i].Err(); {
+			case isDenied(err): // The operator has not named this Store.
+				m.result.Unreadable = true
+			case isFailure(err):
+				return err
+			case isSession(fields[i]):
+				m.sparedList(storeOf(key)).add(storeOf(key))
+			}
+		}
+		return nil
+	}
+	if !m.apply {
+		return read(ctx, m.in, slices.DeleteFunc(keys, isNoted))
+	}
+	for _, key := range keys {
+		if m.result.SearchError != "" || isNoted(key) {
+			continue
+		}
+		err := m.hint.search(ctx, m.in, func(ctx context.Context, in *Inspector) error { return read(ctx, in, []string{key}) })
+		if errors.Is(err, ErrCutShort) {
+			m.result.SearchError = err.Error()
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readSessionFields reads the fields that every session has: its version, secret and times.
+func (in *Inspector) readSessionFields(ctx context.Context, keys []string) ([]*redis.SliceCmd, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	fields, cmds := make([]*redis.SliceCmd, len(keys)), make([]redis.Cmder, len(keys))
+	for i, key := range keys {
+		fields[i] = redis.NewSliceCmd(ctx, "hmget", key, sessionfmt.FieldVersion, sessionfmt.FieldSecret, sessionfmt.FieldTimes)
+		cmds[i] = fields[i]
+	}
+	return fields, in.pipeline(ctx, keys[0], cmds...)
+}
+
+func isSession(fields *redis.SliceCmd) bool {
+	return fields.Err() == nil && !slices.Contains(fields.Val(), nil)
 }
 
 func createdAt(timesField any) time.Time {

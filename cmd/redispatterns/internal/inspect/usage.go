@@ -95,7 +95,7 @@ func (in *Inspector) Usage(ctx context.Context, prefix, namespace string) (Usage
 	if err != nil {
 		return Usage{}, err
 	}
-	t.OtherDatabases = in.OtherDatabases(ctx)
+	t.OtherDatabases, _ = in.otherDatabases(ctx) // The measurements stand even if Redis refuses INFO.
 	return t.result(), nil
 }
 
