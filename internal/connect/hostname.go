@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -25,8 +24,7 @@ type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 // go-redis expects the first host of the URL in every certificate. That suits servers that share one
 // certificate and announce IP addresses, but not servers with a certificate each. This dialer also accepts
 // a certificate for the host that it dials. crypto/tls verifies only one name, so the dialer tries the
-// second in a new handshake, and remembers which name an address has. A host name is tried before the URL's,
-// because a proxy may select the server by the name in the handshake.
+// second in a new handshake, and remembers which name an address has.
 func dialerForEitherName(config *tls.Config, timeout time.Duration) dialer {
 	if config == nil || config.InsecureSkipVerify || config.ServerName == "" {
 		return nil
@@ -37,12 +35,12 @@ func dialerForEitherName(config *tls.Config, timeout time.Duration) dialer {
 	expectFirstHost := redis.NewDialer(&redis.Options{TLSConfig: config, DialTimeout: timeout})
 	expectOwnHost := redis.NewDialer(&redis.Options{TLSConfig: perHost, DialTimeout: timeout})
 
-	var hasSecondName topology.PerServer[atomic.Bool]
+	var hasOwnName topology.PerServer[atomic.Bool]
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		known := hasSecondName.At(addr)
-		isSecond := known.Load()
-		likely, other := expectOwnHost, expectFirstHost
-		if _, err := netip.ParseAddrPort(addr); (err == nil) != isSecond {
+		known := hasOwnName.At(addr)
+		isOwn := known.Load()
+		likely, other := expectFirstHost, expectOwnHost
+		if isOwn {
 			likely, other = other, likely
 		}
 		conn, err := likely(ctx, network, addr)
@@ -53,7 +51,7 @@ func dialerForEitherName(config *tls.Config, timeout time.Duration) dialer {
 		if err != nil {
 			return nil, err
 		}
-		known.Store(!isSecond)
+		known.Store(!isOwn)
 		return conn, nil
 	}
 }

@@ -120,3 +120,31 @@ func TestDialerKeepsTheOptionsOfTheURL(t *testing.T) {
 	require.True(t, ok && timeout.Timeout(), err)
 	require.Less(t, time.Since(began), 4*time.Second, "the default is five seconds")
 }
+
+func TestSentinelAnnouncesAHostName(t *testing.T) {
+	t.Parallel()
+	s, _ := redistest.Own(t)
+	primary := s.Proxy(t)
+	process := redistest.OneSentinel(t, &redistest.Process{Addr: primary.Addr()})
+	admin := redis.NewClient(&redis.Options{Addr: process.Addr})
+	defer admin.Close()
+	_, port, _ := strings.Cut(primary.Addr(), ":")
+	for _, command := range [][]any{
+		{"sentinel", "config", "set", "resolve-hostnames", "yes"},
+		{"sentinel", "config", "set", "announce-hostnames", "yes"},
+		{"sentinel", "monitor", "named", "localhost", port, 1},
+	} {
+		require.NoError(t, admin.Do(t.Context(), command...).Err())
+	}
+	sentinel := proxyTo(t, process.Addr)
+	for _, name := range []string{"localhost", firstHost} {
+		roots := x509.NewCertPool()
+		roots.AddCert(sentinel.UseTLS(t, firstHost))
+		roots.AddCert(primary.UseTLS(t, name))
+		rdb, err := connect.OpenWithTLS(t.Context(), "rediss://"+sentinel.Addr()+"?master_name=named&dial_timeout=10s", func(c *tls.Config) {
+			c.RootCAs, c.ServerName = roots, firstHost
+		})
+		require.NoError(t, err, name)
+		require.NoError(t, errors.Join(rdb.Set(t.Context(), "k", "v", 0).Err(), rdb.Close()), name)
+	}
+}

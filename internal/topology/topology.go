@@ -5,8 +5,6 @@ package topology
 
 import (
 	"context"
-	"strconv"
-	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -105,14 +103,10 @@ func Database(c Client) (addr string, db int, ok bool) {
 }
 
 // ForEachMaster calls fn with a client of each primary or shard, concurrently, and returns the first
-// error. It leaves out dead primaries without slots. If c cannot list its servers, fn is called once with c.
+// error. If c cannot list its servers, fn is called once with c.
 func ForEachMaster(ctx context.Context, c Client, fn func(context.Context, Client) error) error {
-	visit := func(ctx context.Context, server *redis.Client) error {
-		if isRetired(ctx, c, server) {
-			return nil
-		}
-		return fn(ctx, server)
-	}
+	type visitor = func(context.Context, *redis.Client) error
+	visit := func(ctx context.Context, server *redis.Client) error { return fn(ctx, server) }
 	switch c := c.(type) {
 	case interface {
 		ForEachMaster(context.Context, visitor) error
@@ -124,31 +118,4 @@ func ForEachMaster(ctx context.Context, c Client, fn func(context.Context, Clien
 		return c.ForEachShard(ctx, visit)
 	}
 	return fn(ctx, c)
-}
-
-type visitor = func(context.Context, *redis.Client) error
-
-// isRetired reports whether server is a dead Cluster primary without slots. go-redis lists it until it
-// returns or is forgotten, on Redis 7.0 after every failover. One that is alive may be importing keys.
-func isRetired(ctx context.Context, c Client, server *redis.Client) bool {
-	nodes, ok := c.(interface {
-		primaryFinder
-		ForEachShard(context.Context, visitor) error
-	})
-	if !ok {
-		return false
-	}
-	for i := range 110_000 { // These keys fall into all slots. The search sends nothing.
-		if owner, err := nodes.MasterForKey(ctx, strconv.Itoa(i)); err != nil || owner == server {
-			return false
-		}
-	}
-	var alive atomic.Bool
-	err := nodes.ForEachShard(ctx, func(_ context.Context, online *redis.Client) error {
-		if online == server {
-			alive.Store(true)
-		}
-		return nil
-	})
-	return err == nil && !alive.Load()
 }
