@@ -3,7 +3,8 @@
 //
 // A scan that ends without an error has yielded every matching key that stayed on its server
 // throughout. Like SCAN itself, it can yield a key twice, and can miss one whose slot moves meanwhile.
-// A Ring leaves out the shards that it considers down, as it does for every command.
+// A Ring leaves out the shards that it considers down, as it does for every command. A Cluster's dead
+// primary is left out only if it has no slots; see [IsRetired].
 //
 // It may import rediscall and topology.
 package keyscan
@@ -14,7 +15,6 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -45,8 +45,16 @@ func Pages(ctx context.Context, c topology.Client, timeout time.Duration, patter
 			return
 		}
 		for _, primary := range primaries {
-			for s := (scan{server: primary, pattern: pattern}); !s.done; {
+			server, err := rediscall.NewClient(primary, timeout)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for s := (scan{server: server, pattern: pattern}); !s.done; {
 				keys, err := s.next(ctx)
+				if err != nil && IsRetired(ctx, c, timeout, primary, primaries) {
+					break
+				}
 				if !yield(keys, err) || err != nil {
 					return
 				}
@@ -56,18 +64,10 @@ func Pages(ctx context.Context, c topology.Client, timeout time.Duration, patter
 }
 
 // primariesOf returns a client for each primary. Scanning inside ForEachMaster would yield from several goroutines.
-func primariesOf(ctx context.Context, c topology.Client, timeout time.Duration) ([]*rediscall.Client, error) {
+func primariesOf(ctx context.Context, c topology.Client, timeout time.Duration) ([]topology.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var mu sync.Mutex
-	var primaries []*rediscall.Client
-	err := topology.ForEachMaster(ctx, c, func(_ context.Context, server topology.Client) error {
-		primary, err := rediscall.NewClient(server, timeout)
-		mu.Lock()
-		defer mu.Unlock()
-		primaries = append(primaries, primary)
-		return err
-	})
+	primaries, err := topology.Primaries(ctx, c)
 	if err != nil {
 		// The cause is not wrapped, because this timeout must not look like the caller's deadline.
 		return nil, fmt.Errorf("list the masters: %v", err)

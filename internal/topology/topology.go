@@ -5,6 +5,7 @@ package topology
 
 import (
 	"context"
+	"sync"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -24,6 +25,9 @@ type (
 
 	primaryFinder interface {
 		MasterForKey(context.Context, string) (*redis.Client, error)
+	}
+	primaryLister interface {
+		ForEachMaster(context.Context, func(context.Context, *redis.Client) error) error
 	}
 	shardFinder interface {
 		GetShardClientForKey(string) (*redis.Client, error)
@@ -102,15 +106,33 @@ func Database(c Client) (addr string, db int, ok bool) {
 	return "", 0, false
 }
 
+// ListsClusterNodes reports whether Primaries returns the nodes of a Cluster. Unlike IsCluster, it
+// also holds for a wrapper that hides its options.
+func ListsClusterNodes(c Client) bool {
+	_, ok := c.(primaryLister)
+	return ok
+}
+
+// Primaries returns the clients that ForEachMaster visits. For a Cluster, they include dead primaries.
+func Primaries(ctx context.Context, c Client) ([]Client, error) {
+	var mu sync.Mutex
+	var primaries []Client
+	err := ForEachMaster(ctx, c, func(_ context.Context, primary Client) error {
+		mu.Lock()
+		defer mu.Unlock()
+		primaries = append(primaries, primary)
+		return nil
+	})
+	return primaries, err
+}
+
 // ForEachMaster calls fn with a client of each primary or shard, concurrently, and returns the first
 // error. If c cannot list its servers, fn is called once with c.
 func ForEachMaster(ctx context.Context, c Client, fn func(context.Context, Client) error) error {
 	type visitor = func(context.Context, *redis.Client) error
 	visit := func(ctx context.Context, server *redis.Client) error { return fn(ctx, server) }
 	switch c := c.(type) {
-	case interface {
-		ForEachMaster(context.Context, visitor) error
-	}:
+	case primaryLister:
 		return c.ForEachMaster(ctx, visit)
 	case interface {
 		ForEachShard(context.Context, visitor) error

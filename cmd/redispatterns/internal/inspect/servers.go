@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,28 +10,42 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redispatterns/redispatterns/internal/keyscan"
 	"github.com/redispatterns/redispatterns/internal/rediscall"
 	"github.com/redispatterns/redispatterns/internal/topology"
 )
 
 // askPrimaries calls ask concurrently for every primary, and returns the answers in no particular order.
+// A dead primary without slots has no answer.
 func askPrimaries[T any](ctx context.Context, in *Inspector, ask func(*rediscall.Client) (T, error)) ([]T, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	primaries, err := topology.Primaries(limited, in.Client)
+	if err != nil {
+		return nil, err
+	}
 	var mu sync.Mutex
 	var answers []T
-	err := topology.ForEachMaster(limited, in.Client, func(_ context.Context, server topology.Client) error {
-		c, err := rediscall.NewClient(server, timeout)
+	errs := make([]error, len(primaries))
+	var calls sync.WaitGroup
+	for i, primary := range primaries {
+		c, err := rediscall.NewClient(primary, timeout)
 		if err != nil {
-			return err
+			errs[i] = err
+			continue
 		}
-		answer, err := ask(c)
-		mu.Lock()
-		defer mu.Unlock()
-		answers = append(answers, answer)
-		return err
-	})
-	return answers, err
+		calls.Go(func() {
+			answer, err := ask(c)
+			if err != nil && keyscan.IsRetired(ctx, in.Client, timeout, primary, primaries) {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			answers, errs[i] = append(answers, answer), err
+		})
+	}
+	calls.Wait()
+	return answers, cmp.Or(errs...)
 }
 
 // placement returns a text that changes whenever a scan can miss a key: after a failover, and when a key or a
