@@ -57,6 +57,9 @@ func (w *world) checkHandOvers(random *rand.Rand) {
 		holders, idleSince = holders+n, time.Now()
 	}
 	crowded := w.anyProcess(random)
+	// With short holds the queue in Redis runs empty between two periodic polls. With long ones, such polls
+	// meet hand-overs.
+	meanHold := []time.Duration{time.Millisecond, 20 * time.Millisecond}[random.IntN(2)]
 	for i := range crowd + 20 {
 		p, heir := crowded, w.anyProcess(random).locks.Mutex("calm")
 		if i >= crowd {
@@ -80,7 +83,7 @@ func (w *world) checkHandOvers(random *rand.Rand) {
 				return adopted.Release(ctx)
 			}
 		}
-		hold := time.Duration(random.ExpFloat64() * float64(20*time.Millisecond))
+		hold := time.Duration(random.ExpFloat64() * float64(meanHold))
 		callers.Go(func() {
 			lease, err := acquire(short(w.t, time.Minute))
 			if !assert.NoError(w.t, err) {

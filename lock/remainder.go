@@ -56,9 +56,10 @@ func (a *acquisition) releaseRemainder() {
 }
 
 // hasLongRemainder reports whether the lock of a lost lease may block others for longer than that of a
-// crashed holder would.
+// crashed holder would. Time that was passed on with the token is no remainder.
 func (a *acquisition) hasLongRemainder() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return time.Until(a.mayLastUntil) > a.spec.ttl
+	isPassedOn := a.tokenShared && time.Now().Before(a.inherited)
+	return time.Until(a.mayLastUntil) > a.spec.ttl && !isPassedOn
 }

@@ -185,6 +185,8 @@ func TestRestOfAnAdoptedLock(t *testing.T) {
 			redistest.Sleep(time.Minute)
 			require.Equal(t, passedOn, s.Mini.Exists("lock:x"))
 			if passedOn {
+				require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
+				redistest.Sleep(time.Minute)
 				require.NoError(t, holds.Mutex("x").Release(ctx, token))
 			}
 		})
