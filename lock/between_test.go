@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redispatterns/redispatterns"
+	"github.com/redispatterns/redispatterns/internal/redistest"
 )
 
 // An interceptor is called instead of a command, and sends it by calling send.
@@ -25,13 +26,7 @@ func between(t *testing.T, c redispatterns.Client, f interceptor) redispatterns.
 func betweenIf(
 	t *testing.T, c redispatterns.Client, matches func(context.Context, redis.Cmder) bool, f interceptor,
 ) redispatterns.Client {
-	client := &intercepted{Client: c, matches: matches, f: f}
-	t.Cleanup(func() {
-		if !client.fired.Load() {
-			t.Error("no command has met the fault")
-		}
-	})
-	return client
+	return &intercepted{c, matches, f, redistest.MustFire(t)}
 }
 
 // while matches the commands that are sent while on is set.
@@ -43,24 +38,18 @@ type intercepted struct {
 	redispatterns.Client
 	matches func(context.Context, redis.Cmder) bool
 	f       interceptor
-	fired   atomic.Bool
+	fire    func()
 }
 
 func (c *intercepted) Process(ctx context.Context, cmd redis.Cmder) error {
-	if c.lacksScript(ctx, cmd) || !c.matches(ctx, cmd) {
+	if err := redistest.NoScript(ctx, cmd, c.Client.Process); err != nil {
+		return err
+	}
+	if !c.matches(ctx, cmd) {
 		return c.Client.Process(ctx, cmd)
 	}
-	c.fired.Store(true)
+	c.fire()
 	return c.f(ctx, cmd, func() error { return c.Client.Process(ctx, cmd) })
-}
-
-// lacksScript reports whether Redis will answer cmd with NOSCRIPT.
-func (c *intercepted) lacksScript(ctx context.Context, cmd redis.Cmder) bool {
-	if cmd.Name() != "evalsha" {
-		return false
-	}
-	cached := redis.NewBoolSliceCmd(ctx, "script", "exists", cmd.Args()[1])
-	return c.Client.Process(ctx, cached) == nil && !cached.Val()[0]
 }
 
 // delayReply executes a command at once, and returns its reply after d.
