@@ -70,7 +70,7 @@ func TestScansAfterAClusterFailover(t *testing.T) {
 
 	o := operator{t, cluster.Addrs[1]}
 	for line, want := range map[string]string{
-		"usage": "ranking    1 ", "boards list": "arena", "limits list": "api", "limits show api ann": "ann", "locks list": "report",
+		"usage": "ranking    1 ", "boards list": "arena", "limits list": "api", "limits show api ann": "1 of 1 tokens", "locks list": "report",
 	} {
 		require.Contains(t, o.text(line), want, line)
 	}
