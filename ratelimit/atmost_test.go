@@ -255,7 +255,7 @@ func TestAllowAtMostWhileRedisIsDown(t *testing.T) {
 		for policy, want := range map[ratelimit.FailurePolicy][]int{
 			ratelimit.FailOpen: {6, 10, 10}, ratelimit.FailClosed: {0, 0, 0}, ratelimit.FailLocal: {6, 4, 0},
 		} {
-			c := &faulty{Client: client(t, s)}
+			c := newFaulty(t, client(t, s))
 			var observed []ratelimit.Event
 			l := must(t)(build(c, "x", perDay(10), &ratelimit.Options{
 				OnFailure: policy, Observe: func(_ context.Context, e ratelimit.Event) { observed = append(observed, e) },
@@ -287,7 +287,7 @@ func TestAllowAtMostAfterALostReply(t *testing.T) {
 		for policy, want := range map[ratelimit.FailurePolicy]int{
 			ratelimit.FailWithError: 0, ratelimit.FailOpen: 4, ratelimit.FailClosed: 0, ratelimit.FailLocal: 4,
 		} {
-			c, key := &faulty{Client: client(t, s)}, redistest.ID()
+			c, key := newFaulty(t, client(t, s)), redistest.ID()
 			l := must(t)(build(c, "x", perDay(10), &ratelimit.Options{OnFailure: policy, Timeout: time.Second}))
 			take(t, l, key, 6)
 			sent := 0
