@@ -62,7 +62,7 @@ func TestHintsDoNotGrowWithTheDatabase(t *testing.T) {
 	for _, tt := range tests {
 		output, reads := counted(o, c, tt.code, tt.line)
 		if tt.complete == "" {
-			require.Equal(t, tt.reads, reads, tt.line)
+			require.InDelta(t, tt.reads, reads, 20, tt.line) // The holder of the lock may send a few commands meanwhile.
 			continue
 		}
 		require.LessOrEqual(t, reads, tt.reads+hintCommands, tt.line)

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -33,7 +34,7 @@ func (s *keySample) add(key string) {
 // keys returns the sample, sorted. Layouts go first, because each user's name can be a pattern of its own.
 func (s *keySample) keys() (sample []string) {
 	const size = 20
-	for _, key := range slices.Concat(s.byLayout.sorted(), s.byPattern.sorted()) {
+	for _, key := range slices.Concat(s.byLayout.simplestFirst(), s.byPattern.simplestFirst()) {
 		if len(sample) < size && !slices.Contains(sample, key) {
 			sample = append(sample, key)
 		}
@@ -55,4 +56,11 @@ func (f *firstKeys) add(shape, key string) {
 	}
 }
 
-func (f firstKeys) sorted() []string { return slices.Sorted(maps.Values(f)) }
+// simplestFirst returns the keys, those with short shapes first. Random tokens have many shapes, mostly long ones.
+func (f firstKeys) simplestFirst() (keys []string) {
+	byLength := func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
+	for _, shape := range slices.SortedFunc(maps.Keys(f), byLength) {
+		keys = append(keys, f[shape])
+	}
+	return keys
+}
