@@ -73,7 +73,7 @@ func TestPermanentKeysUnderASharedPrefix(t *testing.T) {
 func TestForget(t *testing.T) {
 	t.Parallel()
 	c, o := restricted(t)
-	require.NoError(t, c.ACLSetUser(t.Context(), "operator", "~~*").Err())
+	require.NoError(t, c.ACLSetUser(t.Context(), "operator", "~~*", "~report*").Err()) // for NoPrefix
 	for flag, opts := range map[string]lock.Options{"": {}, " -prefix lock:app:": {Prefix: "lock:app:"}, " -prefix ''": {NoPrefix: true}} {
 		reports := newLocker(t, c, opts).Once("report", time.Hour)
 		finish(t, reports, "03:00")
