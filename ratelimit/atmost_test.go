@@ -307,8 +307,7 @@ func TestAllowAtMostAfterALostReply(t *testing.T) {
 			if !strings.Contains(t.Name(), "sliding_window") {
 				require.Equal(t, 2, sent, "policy %d", policy)
 			}
-			c.lose(0)
-			require.Zero(t, peek(t, l, key).Remaining)
+			require.Zero(t, peek(t, must(t)(build(c.Client, "x", perDay(10), nil)), key).Remaining)
 		}
 	})
 }
