@@ -73,7 +73,6 @@ type acquisition struct {
 
 	// Redis can keep the lock for longer than the lease lasts; see remainder.go.
 	mayLastUntil time.Time // latest expiry that a request has asked for, even one without a reply
-	inherited    time.Time // expiry that the lock had when Adopt took it over, or zero
 
 	// These decide whether observers see a loss as a transfer; see isTransferLocked.
 	tokenShared        bool // whether the application has called Lease.Token

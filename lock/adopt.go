@@ -81,8 +81,6 @@ func (s *lockSpec) releaseTokens(ctx context.Context, tokens []any) (bool, error
 
 // Adopt takes over the lease with the given token, which usually comes from another process,
 // and returns a new lease. The old lease ends. Adopt never shortens the lock's remaining time.
-// If the new lease expires sooner, as with [Options.NoRenew], the lock is released then, unless
-// its [Lease.Token] has been called.
 //
 // Adopt replaces the token. The old one no longer releases the mutex, so release the
 // returned lease, or pass on its own [Lease.Token].
@@ -104,14 +102,11 @@ func (m *Mutex) Adopt(ctx context.Context, token string) (*Lease, error) {
 	}
 	l, key := s.locker, adoption{s.key(), rediscall.Secret(token)}
 	a, _ := l.newAcquisition(ctx, s)
-	sent := time.Now()
-	a.grant(sent, s.ttl)
-	left, err := s.adopt(ctx, &a.secret, s.ttl, l.tokensOf(key)...)
-	adopted := left > 0
+	a.grant(time.Now(), s.ttl)
+	adopted, err := s.adopt(ctx, &a.secret, s.ttl, l.tokensOf(key)...)
 	mayHold := adopted || (err != nil && !rediscall.IsUnsent(err))
 	switch {
 	case adopted:
-		a.inherit(sent.Add(left))
 		err = a.begin()
 	case err == nil:
 		err = errWrongToken

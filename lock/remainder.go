@@ -2,11 +2,8 @@ package lock
 
 import "time"
 
-// A lock can stay in Redis after its lease has expired, and then it is held for nobody. This remainder has
-// two causes:
-//
-//   - Redis has executed an Extend or a renewal, but the reply was lost or late.
-//   - Adopt has taken over a lock that had more than a TTL left.
+// A lock can stay in Redis after its lease has expired, and then it is held for nobody. This remainder comes
+// from an Extend or a renewal that Redis has executed, but whose reply was lost or late.
 //
 // Only an expiry leaves a remainder. After any other loss Redis does not have the token. If the token comes
 // back, a failed Adopt has restored it for its new owner, and it must not be released.
@@ -18,13 +15,6 @@ func (a *acquisition) recordRequest(until time.Time) {
 	if a.phase.isLive() {
 		a.mayLastUntil = later(a.mayLastUntil, until)
 	}
-}
-
-// inherit records until when the lock lasts that Adopt has taken over.
-func (a *acquisition) inherit(until time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.inherited, a.mayLastUntil = until, until
 }
 
 // lastExpiry returns until when Redis may have the lock.
@@ -39,12 +29,8 @@ func (a *acquisition) lastExpiry() time.Time {
 func (a *acquisition) scheduleRemainderRelease() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	confirmed := a.expires
-	if a.tokenShared {
-		confirmed = later(confirmed, a.inherited)
-	}
-	if a.mayLastUntil.After(confirmed) || a.renewalErr != nil { // a failed request may have been executed late
-		time.AfterFunc(time.Until(confirmed), a.releaseRemainder)
+	if a.mayLastUntil.After(a.expires) || a.renewalErr != nil { // a failed request may have been executed late
+		time.AfterFunc(time.Until(a.expires), a.releaseRemainder)
 	}
 }
 
@@ -56,10 +42,9 @@ func (a *acquisition) releaseRemainder() {
 }
 
 // hasLongRemainder reports whether the lock of a lost lease may block others for longer than that of a
-// crashed holder would. Time that was passed on with the token is no remainder.
+// crashed holder would.
 func (a *acquisition) hasLongRemainder() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	isPassedOn := a.tokenShared && time.Now().Before(a.inherited)
-	return time.Until(a.mayLastUntil) > a.spec.ttl && !isPassedOn
+	return time.Until(a.mayLastUntil) > a.spec.ttl
 }

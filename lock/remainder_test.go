@@ -173,22 +173,14 @@ func TestAdoptionThatNeverArrivedProlongsNothing(t *testing.T) {
 }
 
 // The adopted lock has an hour left, and the new lease expires after 10 seconds.
-func TestRestOfAnAdoptedLock(t *testing.T) {
+func TestAdoptedLockKeepsItsTime(t *testing.T) {
 	t.Parallel()
-	for _, passedOn := range []bool{false, true} {
-		virtual(t, &lock.Options{NoRenew: true}, func(t *testing.T, s *redistest.Server, holds *lock.Locker) {
-			token := mustLock(t, holds.Mutex("x").WithTTL(time.Hour)).Token()
-			lease := must(t)(holds.Mutex("x").Adopt(ctx, token))
-			if passedOn {
-				token = lease.Token()
-			}
-			redistest.Sleep(time.Minute)
-			require.Equal(t, passedOn, s.Mini.Exists("lock:x"))
-			if passedOn {
-				require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
-				redistest.Sleep(time.Minute)
-				require.NoError(t, holds.Mutex("x").Release(ctx, token))
-			}
-		})
-	}
+	virtual(t, &lock.Options{NoRenew: true}, func(t *testing.T, s *redistest.Server, holds *lock.Locker) {
+		token := mustLock(t, holds.Mutex("x").WithTTL(time.Hour)).Token()
+		lease := must(t)(holds.Mutex("x").Adopt(ctx, token))
+		redistest.Sleep(time.Minute)
+		require.ErrorIs(t, lease.Release(ctx), lock.ErrLost)
+		redistest.Sleep(time.Minute)
+		require.Equal(t, 58*time.Minute, s.Mini.TTL("lock:x"))
+	})
 }
