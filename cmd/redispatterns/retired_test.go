@@ -30,6 +30,7 @@ func TestScansAfterAClusterFailover(t *testing.T) {
 	}
 	for _, admin := range admins {
 		redistest.Eventually(t, func() bool {
+			//lint:ignore SA1019 Unlike CLUSTER SHARDS, it lists the owners in the order of their slots.
 			slots := admin.ClusterSlots(ctx).Val()
 			return len(slots) == 3 && slots[0].Nodes[0].Addr != cluster.Addrs[0] &&
 				strings.Contains(admin.ClusterNodes(ctx).Val(), "master,fail ") &&

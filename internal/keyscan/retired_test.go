@@ -42,6 +42,7 @@ func newDrainedCluster(t *testing.T) drainedCluster {
 	c.configure(t, "cluster-node-timeout", "4000") // nodes exchange their slots after half of it
 	for _, admin := range c.admins {
 		redistest.Eventually(t, func() bool {
+			//lint:ignore SA1019 Unlike CLUSTER SHARDS, it lists the owners in the order of their slots.
 			slots := admin.ClusterSlots(ctx).Val()
 			return len(slots) == 3 && slots[0].Nodes[0].Addr == c.Addrs[2]
 		}, "the slots have moved")
