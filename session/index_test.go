@@ -226,6 +226,22 @@ func TestIndexWithDataThatNoLongerFits(t *testing.T) {
 	requireGone(t, c, good.ID)
 }
 
+// Other releases share the index and remove entries by their score, so it must be Redis's time in milliseconds.
+func TestScoreOfAnIndexEntry(t *testing.T) {
+	t.Parallel()
+	redistest.Run(t, func(t *testing.T, s *redistest.Server) {
+		c, prefix := s.Client(t), redistest.ID()+":"
+		store := newStore[user](t, c, &session.Options{Prefix: prefix, UserField: "user_id", IdleTimeout: time.Hour})
+		const kept = 2*time.Hour + time.Minute
+		before := c.Time(ctx).Val().Truncate(time.Millisecond)
+		sess := start(t, store, tanaka)
+		after := c.Time(ctx).Val()
+		score, err := c.ZScore(ctx, prefix+"~user:42", sess.ID).Result()
+		require.NoError(t, err)
+		require.WithinRange(t, time.UnixMilli(int64(score)), before.Add(kept), after.Add(kept))
+	})
+}
+
 // An entry expires after its session, and so does the index. The entry of a session that is used remains.
 func TestIndexExpires(t *testing.T) {
 	t.Parallel()
@@ -332,7 +348,11 @@ type slow struct {
 }
 
 func (s *slow) Process(ctx context.Context, cmd redis.Cmder) error {
-	return s.wait(ctx, s.Client.Process(ctx, cmd), cmd)
+	err := s.Client.Process(ctx, cmd)
+	if redis.HasErrorPrefix(err, "NOSCRIPT") { // nothing was executed
+		return err
+	}
+	return s.wait(ctx, err, cmd)
 }
 
 func (s *slow) Pipelined(ctx context.Context, fn func(redis.Pipeliner) error) ([]redis.Cmder, error) {
