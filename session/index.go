@@ -101,5 +101,5 @@ func (s *Store[T]) checkUser(user string) error {
 	if err := s.schema.checkIndexed(user); err != nil {
 		return err
 	}
-	return s.schema.checkText(user)
+	return s.schema.checkFieldCanHold(user)
 }

@@ -45,7 +45,7 @@ func (s *Store[T]) endAll(ctx context.Context, user string, except []string) (in
 		return 0, err
 	}
 	// A user that the field cannot hold is the caller's mistake, unless sessions of an earlier type remain.
-	if err := s.schema.checkText(user); err != nil && len(ids) == 0 {
+	if err := s.schema.checkFieldCanHold(user); err != nil && len(ids) == 0 {
 		return 0, err
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(except, id) })

@@ -73,8 +73,9 @@ func (s *schema) checkIndexed(user string) error {
 	return nil
 }
 
-// checkText returns an error if no value of the user field is stored as user.
-func (s *schema) checkText(user string) error {
+// checkFieldCanHold returns an error unless the text user decodes to a value of the user field that
+// encodes to the same text. An int64 can hold "42", but neither "042" nor "alice".
+func (s *schema) checkFieldCanHold(user string) error {
 	v, err := s.user.ValueOf(user)
 	if err != nil {
 		return err
