@@ -34,6 +34,6 @@
 // [ErrNotFound] means that there is no session. Any other error, such as an outage of
 // Redis, says nothing about the session: respond with status 503, not with the login page.
 //
-// The guide shows a program for each common task:
+// The guide has a recipe for each common task:
 // https://github.com/redispatterns/redispatterns/blob/main/docs/sessions.md
 package session

@@ -71,7 +71,7 @@ func newLoginService(rdb redispatterns.Client, sessions *session.Manager[User]) 
 	})
 	mux.HandleFunc("/oauth/callback", func(w http.ResponseWriter, r *http.Request) {
 		err := oauthstate.Verify(attempts, r)
-		if errors.Is(err, oauthstate.ErrState) {
+		if errors.Is(err, oauthstate.ErrState) || r.FormValue("code") == "" { // no code if the user canceled
 			http.Error(w, "please log in again", http.StatusBadRequest)
 			return
 		}
@@ -121,8 +121,14 @@ func TestLoginAcrossSubdomains(t *testing.T) {
 			return w
 		}
 		get := func(address string) *http.Request { return httptest.NewRequest(http.MethodGet, address, nil) }
+		begin := func() (state string) {
+			toProvider, err := url.Parse(send(loginService, get("https://auth.example.com/oauth/login")).Header().Get("Location"))
+			require.NoError(t, err)
+			return toProvider.Query().Get("state")
+		}
+		answer := "code=granted"
 		callback := func(host, state string) *httptest.ResponseRecorder {
-			address, form := "https://"+host+"/oauth/callback", "code=granted&state="+state
+			address, form := "https://"+host+"/oauth/callback", answer+"&state="+state
 			r := get(address + "?" + form)
 			if method == http.MethodPost {
 				r = httptest.NewRequest(method, address, strings.NewReader(form))
@@ -133,9 +139,10 @@ func TestLoginAcrossSubdomains(t *testing.T) {
 		}
 
 		require.Equal(t, http.StatusUnauthorized, send(app, get("https://app.example.com/")).Code)
-		toProvider, err := url.Parse(send(loginService, get("https://auth.example.com/oauth/login")).Header().Get("Location"))
-		require.NoError(t, err)
-		state := toProvider.Query().Get("state")
+		answer = "error=access_denied"
+		require.Equal(t, http.StatusBadRequest, callback("auth.example.com", begin()).Code, "canceling is not an outage")
+		answer = "code=granted"
+		state := begin()
 		require.Equal(t, http.StatusBadRequest, callback("auth.example.com", "another").Code)
 		require.Equal(t, http.StatusBadRequest, callback("app.example.com", state).Code, "both routes must be on one host")
 		toApp := callback("auth.example.com", state).Header().Get("Location")

@@ -17,16 +17,21 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns"
 	"github.com/redispatterns/redispatterns/internal/redistest"
 	"github.com/redispatterns/redispatterns/lock"
+	"github.com/redispatterns/redispatterns/ranking"
+	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
 // securityClaims maps phrases of docs/security.md to the tests that support them.
@@ -36,17 +41,19 @@ var securityClaims = map[string][]string{
 	"a forged cookie":                {"FuzzToken", "TestTokenWithAWrongSecret", "FuzzCookie"},
 	"many addresses":                 {"TestBytesPerID", "TestDenyCacheIsBounded"},
 	"a lock's token":                 {"TestAdopt"},
-	"strict attributes":              {"TestCookie"},
+	"HttpOnly and SameSite=Lax":      {"TestCookie"},
 	"random, meaningless":            {"TestTokenIsRandom"},
 	"untrusted input":                {"FuzzToken", "FuzzCookie"},
 	"that the server issued":         {"TestStartAfterAnotherSession"},
 	"only from the cookie":           {"TestTokenOutsideTheCookie"},
 	"replaces the token":             {"TestStartAfterAnotherSession", "TestRotate"},
 	"Concurrent requests survive":    {"TestGrace"},
+	"keep the token":                 {"TestGuideOnlyRotateReplacesTheToken"},
+	"that they began with":           {"TestGuideExistingSessionsKeepTheirTimeouts"},
 	"ends idle and old sessions":     {"TestIdleTimeoutAndLifetime"},
-	"A logout ends the session":      {"TestLogout", "TestCookie"},
-	"Caches store no tokens":         {"TestCacheHeaders"},
-	"a session without its token":    {"TestSecretInDumpsAndLogs", "TestSecretInErrors"},
+	"ends the session on the server": {"TestLogout", "TestCookie"},
+	"Cache-Control: no-store":        {"TestCacheHeaders"},
+	"a session without its secret":   {"TestSecretInDumpsAndLogs", "TestSecretInErrors"},
 	"list and end their other login": {"TestDevices"},
 	"whose number is limited":        {"TestMaxPerUser"},
 }
@@ -101,6 +108,47 @@ func TestPermissionsOnASentinel(t *testing.T) {
 	for rule, as := range reduced {
 		redistest.Eventually(t, func() bool { return len(as.refused()) > 0 }, "nothing is refused without %s", rule)
 	}
+}
+
+// TestPermissionNotes follows the notes of docs/security.md on one user for several packages, NoPrefix,
+// Namespace, Connect and Batch.
+func TestPermissionNotes(t *testing.T) {
+	t.Parallel()
+	s, _ := redistest.Own(t)
+	admin := s.Client(t)
+	rules := granted(t)
+	connect := func(rules ...[]string) redis.UniversalClient {
+		u := newUser(t, admin, slices.Concat(rules...))
+		t.Cleanup(func() { assert.Empty(t, u.refused()) })
+		rdb := connectTo(t, "unix://"+u.name+":"+u.name+"@"+admin.Options().Addr)
+		require.NoError(t, redispatterns.Batch(rdb))
+		return rdb
+	}
+
+	rdb := connect(rules["limits"], rules["boards"], []string{"~shop:ratelimit:*", "~game:scores"})
+	limiter, err := ratelimit.NewTokenBucket(rdb, "api", ratelimit.PerHour(1), &ratelimit.Options{Namespace: "shop:", Timeout: time.Minute})
+	require.NoError(t, err)
+	require.True(t, redistest.Must[ratelimit.Result](t)(limiter.Allow(ctx, "user42")).Allowed)
+	board, err := ranking.New(rdb, "game:scores", &ranking.Options{NoPrefix: true, Ties: ranking.Dense})
+	require.NoError(t, err)
+	require.NoError(t, board.SetMany(ctx, map[string]float64{"alice": 1}))
+	require.NoError(t, board.Replace(ctx, board.All(ctx)))
+	require.EqualValues(t, 1, admin.ZCard(ctx, "game:scores").Val())
+
+	locker, err := lock.New(connect(rules["locks"], []string{"~order:1", "~~*", "&~wakeups:*"}), &lock.Options{NoPrefix: true})
+	require.NoError(t, err)
+	defer locker.Close()
+	mutex := locker.Mutex("order:1")
+	var workers sync.WaitGroup
+	for range 3 {
+		workers.Go(func() {
+			assert.NoError(t, lock.Do(ctx, mutex.Lock, func(ctx context.Context, lease *lock.Lease) error {
+				_, err := lease.Fence(ctx)
+				return err
+			}))
+		})
+	}
+	workers.Wait()
 }
 
 func TestLockTokenIsNotPrinted(t *testing.T) {
