@@ -78,7 +78,7 @@ func TestScansAfterAClusterFailover(t *testing.T) {
 	require.Equal(t, 1, call(ctx, "-url", o.url, "check").code, "the servers have findings, but all are inspected")
 	o.text("boards remove arena ann -apply")
 	require.NotContains(t, o.text("boards list"), "arena")
-	o.text("limits reset -all -apply")
+	o.text("limits reset api -all -apply")
 	require.NotContains(t, o.text("limits list"), "api")
 	o.text("sessions end -all -apply")
 	require.Zero(t, countSessions())
