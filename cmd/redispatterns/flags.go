@@ -108,7 +108,7 @@ func (c command) parse(args []string) (request, error) {
 	case strings.HasPrefix(c.name, "limits ") && r.given["prefix"] && r.given["namespace"]:
 		return r, errors.New("-prefix is the whole prefix, so it excludes -namespace")
 	case r.given["ties"] && tiesRules[strings.ToLower(r.ties)] == nil:
-		return r, errors.New("-ties must be byname, competition or dense")
+		return r, errors.New("-ties must be byname, competition or dense; omit it for EarliestFirst, which the board records")
 	case r.n < 1:
 		return r, errors.New("-n must be at least 1")
 	case r.url == "":

@@ -48,8 +48,8 @@ func TestWrongUsageSendsNothing(t *testing.T) {
 		"boards top game -window ''":                "-window must not be empty",
 		"boards remove game '' -apply":              "MEMBER must not be empty",
 		"boards show game":                          "expected exactly NAME and MEMBER",
-		"boards show game ann -ties ''":             "-ties must be byname, competition or dense",
-		"boards top game -ties earliestfirst":       "-ties must be byname, competition or dense",
+		"boards show game ann -ties ''":             "-ties must be byname, competition or dense; omit it for EarliestFirst, which the board records",
+		"boards top game -ties earliestfirst":       "-ties must be byname, competition or dense; omit it for EarliestFirst, which the board records",
 		"boards remove game -apply":                 "expected exactly NAME and MEMBER",
 		"usage -prefix ''":                          "-prefix must not be empty",
 	} {

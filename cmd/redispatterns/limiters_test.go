@@ -127,6 +127,7 @@ func TestResetOfOneRuleForEverybody(t *testing.T) {
 		return ratelimit.Rule{Name: "burst", Limit: ratelimit.Limit{Events: 2, Per: per}, Algorithm: ratelimit.TokenBucket}
 	}
 	plan, quota := limiter(burst(time.Hour), ratelimit.Rule{Name: "quota", Limit: long}), limiter(ratelimit.Rule{Name: "quota", Limit: long})
+	require.Contains(t, o.expect(exitNotFound, "limits reset plan -all -rule burst").stderr, "no rule has counts there")
 	// One key has its rules in a sibling of the hash, and one has the rule in a sibling field.
 	redistest.Must[ratelimit.Result](t)(redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewTokenBucket(c, "plan", long, opts)).Allow(t.Context(), "a}b"))
 	redistest.Must[ratelimit.Result](t)(limiter(burst(2*time.Hour)).Allow(t.Context(), "{tag}*"))

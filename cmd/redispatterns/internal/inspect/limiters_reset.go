@@ -65,6 +65,9 @@ func (in *Inspector) ResetLimiter(ctx context.Context, prefix, rule string, appl
 		switch {
 		case apply && completePasses < neededPasses && (pass.found || !pass.complete):
 			continue
+		case !found && rule != "" && len(pass.spared) == 0:
+			return result, fmt.Errorf("counts of the rule %q with the prefix %q: %w; no rule has counts there, and -rule is only for a limiter from NewRules",
+				rule, prefix, ErrNotFound)
 		case !found && rule != "":
 			return result, fmt.Errorf("counts of the rule %q with the prefix %q: %w; the limiter has counts of the rules %q",
 				rule, prefix, ErrNotFound, pass.spared)
