@@ -311,3 +311,23 @@ func TestAllowAtMostAfterALostReply(t *testing.T) {
 		}
 	})
 }
+
+// Redis reports a block, and fails from then on.
+func TestAllowAtMostOfABlockedKeyStopsAtAFailure(t *testing.T) {
+	t.Parallel()
+	virtually(t, func(t *testing.T, s *redistest.Server, build constructor) {
+		c := newFaulty(t, client(t, s))
+		l := must(t)(build(c, "x", perDay(10), &ratelimit.Options{BlockFor: time.Hour, OnFailure: ratelimit.FailClosed}))
+		takeAtMost(t, l, "u", 10, 10)
+		takeAtMost(t, l, "u", 6, 0)
+		sent := 0
+		c.set(func(context.Context) error {
+			if sent++; sent == 1 {
+				return nil
+			}
+			return reply("NOPERM this user has no permissions")
+		})
+		takeAtMost(t, l, "u", 6, 0)
+		require.Equal(t, 2, sent)
+	})
+}

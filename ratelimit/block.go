@@ -14,6 +14,9 @@ func (l *Limiter) decideOrBlock(ctx context.Context, req meter.Request) (meter.D
 		return meter.Decision{}, err
 	}
 	l.local.NoteBlock(req.Key, left)
+	if left > 0 && req.Tentative { // The request for a single event follows, and asks the limit.
+		return l.blindDecision(req, 0).Blocked(left), nil
+	}
 	if left > 0 {
 		// The limit may deny for even longer. If asking fails, the block is reason enough to deny.
 		d, err := l.algorithm.Decide(ctx, req.OrPeek().AsPeek())
