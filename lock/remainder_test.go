@@ -184,3 +184,18 @@ func TestAdoptedLockKeepsItsTime(t *testing.T) {
 		require.Equal(t, 58*time.Minute, s.Mini.TTL("lock:x"))
 	})
 }
+
+// One part expires just before the other, so the group's timer fires while both have time left in Redis.
+func TestExpiredGroupLeavesItsWorkTimeToStop(t *testing.T) {
+	t.Parallel()
+	virtual(t, &lock.Options{NoRenew: true}, func(t *testing.T, s *redistest.Server, locks *lock.Locker) {
+		x, y := locks.Mutex("x"), locks.Mutex("y").WithTTL(10*time.Second+time.Millisecond)
+		lease := must(t)(lock.All(x, y)(ctx))
+		call, cancel := context.WithCancel(ctx)
+		cancel()
+		require.Error(t, lease.Extend(call, time.Hour))
+		<-lease.Context(ctx).Done()
+		redistest.Sleep(90 * time.Millisecond)
+		require.True(t, s.Mini.Exists("lock:x") && s.Mini.Exists("lock:y"))
+	})
+}
