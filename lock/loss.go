@@ -25,7 +25,7 @@ func (a *acquisition) lose(how loss) {
 	if isTransfer && how != lossByToken && a.phase.isLeased() {
 		a.transferPresumed = true
 	}
-	if how != lossExpired { // there is no remainder
+	if how != lossExpired { // only an expiry can leave the lock in Redis; see remainder.go
 		a.mayLastUntil = time.Time{}
 	}
 	if !hasPassed(a.validUntil, now) {
