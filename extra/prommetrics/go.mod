@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/prometheus/client_golang v1.25.0
-	github.com/redispatterns/redispatterns v0.0.0-20261225221236-358633a5d575
+	github.com/redispatterns/redispatterns v0.0.0-20261226041232-4db1c5dbbe33
 	github.com/stretchr/testify v1.12.1
 )
 

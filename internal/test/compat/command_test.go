@@ -56,5 +56,6 @@ func TestCommandKeepsItsFlags(t *testing.T) {
 	}
 	require.Subset(t, checked, []string{
 		"check -url=1", "upgrade -apply", "upgrade -boards=1", "usage -namespace=1", "sessions end -all", "boards top -n=1",
+		"limits list -json", "limits reset -all", "check -json", "version -json",
 	}, "the help was not understood")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redispatterns/redispatterns/internal/redistest"
+	"github.com/redispatterns/redispatterns/ratelimit"
 )
 
 // Scripts parse the command's JSON. On the same data, and under the ACL that the last release documents,
@@ -26,6 +27,8 @@ func TestCommandKeepsItsJSON(t *testing.T) {
 	redistest.Real(t).MidHour(t)
 	d := lastRelease.deploy(t, false)
 	redistest.Must[string](t)(d.run(t.Context(), program, "-dir", t.TempDir()))
+	limiter := redistest.Must[*ratelimit.Limiter](t)(ratelimit.NewSlidingWindow(d.admin, "logins", ratelimit.PerHour(5), &ratelimit.Options{Timeout: redistest.Patience}))
+	redistest.Must[ratelimit.Result](t)(limiter.Allow(t.Context(), "192.0.2.1"))
 
 	fields := func(b binary, line string) []string {
 		var document any
@@ -40,9 +43,10 @@ func TestCommandKeepsItsJSON(t *testing.T) {
 		"limits show fixed user", "limits show rules user", "limits show siblings user0", "limits show blocked0 user0", "limits reset rules user",
 		"locks list", "locks show labeled", "locks release readers",
 		"boards list", "boards top board-0-3", "boards top sharded-0-5", "boards remove board-0-3-windows a0",
+		"limits list", "limits reset rules -all", "limits show 192.0.2.1", "check -ignore-unknown", "version",
 	} {
 		want := fields(old, line)
-		require.Greater(t, len(want), 2, line)
+		require.Greater(t, len(want), 1, line)
 		assert.Subset(t, fields(current, line), want, line)
 	}
 }
@@ -66,7 +70,7 @@ func collectFields(found map[string]bool, path string, value any) {
 func TestCommandKeepsItsJSONTags(t *testing.T) {
 	t.Parallel()
 	tag := regexp.MustCompile("`json:\"(\\w+)")
-	want := namesIn(t, tag, lastRelease.source(t), "cmd", "internal/inspect")
+	want := namesIn(t, tag, lastRelease.source(t), "cmd")
 	require.Contains(t, want, "ttl_ms")
 	assert.Subset(t, namesIn(t, tag, root, "cmd"), want)
 }

@@ -52,6 +52,7 @@ var (
 		{version: "0.4", keys: []string{
 			"session:remembered:*", "ratelimit:*:~anchored*", "ratelimit:prefetched*", "ranking:~removals:*", "lock:~once:imports:running*",
 		}},
+		{version: "0.5"}, // It added no kind of key.
 	}
 	lastRelease = releases[len(releases)-1]
 	// format1 is covered by the upgrade command, not by the promises.
