@@ -33,7 +33,11 @@ var intended = []intention{
 	},
 	{
 		reason: "of several limits that are used up, the headers did not describe the one that lasts longest", releases: "0.4", table: "http",
-		scenario: `^stacked .*(LegacyHeaders|ResetAsEpoch|refund)$`, change: `has X-Ratelimit-(Limit|Reset)`,
+		scenario: `^stacked .*(LegacyHeaders|ResetAsEpoch|refund)$`, change: `a 200, has X-Ratelimit-(Limit|Reset)`,
+	},
+	{
+		reason: "the same in a denial; the headers precede OnLimited, so they cannot show that it refunds the outer limit", releases: "0.4", table: "http",
+		scenario: `^stacked \w+ 2/.* around fixed 1/s`, change: `response 2, a 429, has X-Ratelimit-(Limit|Reset)`,
 	},
 	{
 		reason: "Retry-After ignored an outer limit that the denied request had used up", releases: "0.4", table: "http",
