@@ -13,7 +13,7 @@ import (
 
 // sendMails is the section "Send as many as the limit allows". It returns the mails that are left.
 func sendMails(ctx context.Context, limiter *ratelimit.Limiter, mails []string, send func([]string)) ([]string, error) {
-	n, result, err := limiter.AllowAtMost(ctx, "acme", len(mails)) // at least 1
+	n, result, err := limiter.AllowAtMost(ctx, "acme", len(mails)) // mails must not be empty
 	if err != nil {
 		return mails, err
 	}
