@@ -20,11 +20,14 @@ import (
 
 const (
 	// extraCommands is how many more commands than a release a call may send, whatever the size of the
-	// database. The CLI's search for a hint takes up to 101, and the rest is for loading scripts.
-	extraCommands = 110
+	// database. It leaves room for loading scripts and for work in the background.
+	// The CLI may also spend hintCommands on a hint.
+	extraCommands = 20
+	hintCommands  = 100
 
 	// repeats is how often a scenario with a difference runs again, on both sides. If its result varies,
-	// it proves nothing and is left out.
+	// it proves nothing and is left out. That includes a result that varies only in the working tree,
+	// because the release may just have shown its rare result less often.
 	repeats = 10
 
 	workingTree = "the working tree"
@@ -61,11 +64,11 @@ func TestBehaviorFindsKnownRegressions(t *testing.T) {
 	t.Parallel()
 	for _, regression := range []struct{ table, scenario, change string }{
 		{"input", `profile that lowercases`, `loses "accepted"`},
-		{"keys", `^sessions list ann beside 100000`, `more commands`},
+		{"keys", `^CLI sessions list ann beside 100000`, `more commands`},
 		{"alerts", `^a leader fails over \d minutes, at \[\d+ \d+\]`, `fires RedispatternsLocksUnavailable`},
 		{"calls", `^Do\(mutex\).*lacksChannels:true. \[key gone\]`, `loses "events.*lost`},
 		{"calls", `^Do\(All\).*\[key gone, canceled\]`, `loses "lock.ErrLost"`},
-		{"keys", `^locks release permanent-document .*myapp:`, `deletes myapp:permanent-document`},
+		{"keys", `^CLI locks release permanent-document .*myapp:`, `deletes myapp:permanent-document`},
 	} {
 		unexplained, _ := explain(regression.table, "0.4", compare(resultsOf(t, "0.4", regression.table), resultsOf(t, "0.5", regression.table)))
 		assert.True(t, slices.ContainsFunc(unexplained, func(d difference) bool {
@@ -79,6 +82,7 @@ type result struct {
 	Facts    []string // must be kept
 	Harms    []string // must not be added
 	Commands int      // must not grow
+	Broken   string   // must be empty in the working tree
 }
 
 func (r result) String() string {
@@ -96,6 +100,12 @@ func compare(before, after map[string]result) (differences []difference) {
 	for _, scenario := range slices.Sorted(maps.Keys(before)) {
 		b, a := before[scenario], after[scenario]
 		add := func(change string) { differences = append(differences, difference{scenario, change, b, a}) }
+		if a.Broken != "" {
+			add(a.Broken)
+		}
+		if b.Broken != "" {
+			continue
+		}
 		for _, fact := range b.Facts {
 			if !slices.Contains(a.Facts, fact) {
 				add(`loses "` + fact + `"`)
@@ -106,7 +116,11 @@ func compare(before, after map[string]result) (differences []difference) {
 				add(harm)
 			}
 		}
-		if a.Commands > b.Commands+extraCommands {
+		allowed := b.Commands + extraCommands
+		if strings.HasPrefix(scenario, "CLI ") {
+			allowed += hintCommands
+		}
+		if a.Commands > allowed {
 			add("more commands")
 		}
 	}
@@ -177,7 +191,8 @@ func runTable(t *testing.T, version, table string, scenarios []string) (results 
 	if version != workingTree {
 		module = release{version: version}.source(t)
 	}
-	program, command := buildPackage(t, module, "./internal/test/compat/behavior"), buildPackage(t, module, "./cmd/redispatterns")
+	program := buildPackage(t, module, "./internal/test/compat/behavior", "-gcflags=-N -l") // its generic code is slow to optimize
+	command := buildPackage(t, module, "./cmd/redispatterns")
 	_, server := redistest.Own(t)
 	dir := t.TempDir()
 	only, out := filepath.Join(dir, "only.json"), filepath.Join(dir, "out.json")

@@ -21,7 +21,7 @@ var intended = []intention{
 	},
 	{
 		reason: "a field that a marshaler omits was lost silently", releases: "0.4", table: "input",
-		scenario: `profile that omits (a field, value 2|a time, value [12])`,
+		scenario: `profile that omits (a field, value 2|a time, value [12])`, change: `^loses`, now: `^\[\]`,
 	},
 	{
 		reason: "a Session from before a login by Rotate could change or end the new user's session", releases: "0.4", table: "calls",
@@ -45,11 +45,11 @@ var intended = []intention{
 	},
 	{
 		reason: "a string without a TTL under lock: blocked its mutex forever, and could not be released", releases: "0.4", table: "keys",
-		scenario: `^locks release permanent-\S+ -apply beside`, change: `^deletes lock:permanent-`,
+		scenario: `^CLI locks release permanent-\S+ -apply beside`, change: `^deletes lock:permanent-`,
 	},
 	{
 		reason: "boards remove missed a member that a running Merge had copied, so it scans twice", releases: "0.4", table: "keys",
-		scenario: `^boards remove`, change: `more commands`, now: `, 4\d\d commands`,
+		scenario: `^CLI boards remove`, change: `more commands`, now: `, 4\d\d commands`,
 	},
 	{
 		reason: "an hourly job could fail for good without an alert; two failures an hour apart, with no success, look the same", releases: "0.4", table: "alerts",
@@ -63,12 +63,12 @@ var intended = []intention{
 	},
 	{
 		reason: "locks release deleted the application's permanent keys under a shared prefix", releases: "0.5", table: "keys",
-		scenario: `^locks release permanent-.* -prefix myapp:`, change: `exit code 0`, now: `harms \[\]`,
+		scenario: `^CLI locks release permanent-.* -prefix myapp:`, change: `exit code 0`, now: `harms \[\]`,
 	},
 
 	// 0.6 corrects these results.
 	{
 		reason: "limits reset deleted the application's counters that outlive their date", releases: "0.4 0.5", table: "keys",
-		scenario: `^limits reset (permanent|expiring)-count .* -prefix myapp:`, change: `exit code 0`, now: `harms \[\]`,
+		scenario: `^CLI limits reset (permanent|expiring)-count .* -prefix myapp:`, change: `exit code 0`, now: `harms \[\]`,
 	},
 }

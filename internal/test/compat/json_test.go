@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,8 +33,12 @@ func TestCommandKeepsItsJSON(t *testing.T) {
 
 	fields := func(b binary, line string) []string {
 		var document any
-		text := output(t, b, strings.Fields(line+" -json -url redis://operator:operator@"+d.admin.Options().Addr)...)
-		require.NoError(t, json.Unmarshal([]byte(text), &document), line)
+		args := strings.Fields(line + " -json -url redis://operator:operator@" + d.admin.Options().Addr)
+		text, err := exec.CommandContext(t.Context(), string(b), args...).Output()
+		if line != "check" { // It exits with 1 because it has findings.
+			require.NoError(t, err, line)
+		}
+		require.NoError(t, json.Unmarshal(text, &document), line)
 		found := map[string]bool{}
 		collectFields(found, "", document)
 		return slices.Sorted(maps.Keys(found))
@@ -43,7 +48,7 @@ func TestCommandKeepsItsJSON(t *testing.T) {
 		"limits show fixed user", "limits show rules user", "limits show siblings user0", "limits show blocked0 user0", "limits reset rules user",
 		"locks list", "locks show labeled", "locks release readers",
 		"boards list", "boards top board-0-3", "boards top sharded-0-5", "boards remove board-0-3-windows a0",
-		"limits list", "limits reset rules -all", "limits show 192.0.2.1", "check -ignore-unknown", "version",
+		"limits list", "limits reset rules -all", "limits show 192.0.2.1", "check", "version",
 	} {
 		want := fields(old, line)
 		require.Greater(t, len(want), 1, line)

@@ -64,11 +64,7 @@ func keysTable(*testing.T) {
 				names = slices.AppendSeq(names, maps.Keys(foreignKeys()))
 			}
 			for _, line := range commandLines(prefix, names) {
-				scenario, output := fmt.Sprintf("%s beside %d keys", line, size), ""
-				db.measure(scenario, prefix, func(w *world) { output = runCommand(w, line) })
-				if strings.Contains(output, "\nUsage: ") { // this release lacks the command
-					delete(results, scenario)
-				}
+				db.measure(fmt.Sprintf("CLI %s beside %d keys", line, size), prefix, func(w *world) { runCommand(w, line) })
 			}
 		}
 		for _, op := range operations() {
@@ -102,8 +98,8 @@ func commandLines(prefix string, names []string) []string {
 	return combine(lines, []string{" -prefix " + prefix})
 }
 
-// runCommand gives ann some data, runs the CLI, and returns its output.
-func runCommand(w *world, line string) string {
+// runCommand gives ann some data, and then runs the CLI.
+func runCommand(w *world, line string) {
 	logIn(w)
 	must(openLimiter(w, "fixed", "api", ratelimit.Monthly(5, time.UTC), ratelimit.Options{}).Allow(w.ctx, "ann"))
 	if strings.HasPrefix(line, "locks") { // Under a shared prefix, the lock and the board have the same key.
@@ -116,7 +112,9 @@ func runCommand(w *world, line string) string {
 	if err == nil {
 		w.note("exit code 0")
 	}
-	return string(output)
+	if strings.Contains(string(output), "\nUsage: ") {
+		w.note("usage error")
+	}
 }
 
 // A database has two kinds of foreign keys. The bulk is written once, and its names end with #. The
@@ -168,8 +166,15 @@ func (db *database) measure(scenario, prefix string, run func(*world)) {
 		w.strike = func() { r.Commands = -count() }
 		run(w)
 		r.Commands += count()
-		r.Facts = slices.DeleteFunc(w.close(), func(fact string) bool { return fact != "exit code 0" }) // others depend on the time
+		facts := w.close()
 		r.Harms = db.cleanUp(lookAlikes)
+		// The facts of the library's calls depend on the clock here.
+		if slices.Contains(facts, "exit code 0") {
+			r.Facts = []string{"exit code 0"}
+		}
+		if slices.Contains(facts, "usage error") {
+			r.Broken = "usage error"
+		}
 		return r
 	})
 }

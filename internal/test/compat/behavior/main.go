@@ -11,6 +11,7 @@ import (
 	"flag"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -39,6 +40,7 @@ type result struct {
 	Facts    []string // what a later release must keep, such as a sentinel that an error matches
 	Harms    []string // what a later release must not add, such as a foreign key that was deleted
 	Commands int      // how many commands Redis executed, if they were counted
+	Broken   string   // why the scenario could not run, such as a panic or a subcommand that the release lacks
 }
 
 var (
@@ -49,6 +51,7 @@ var (
 func main() {
 	testing.Init()
 	flag.Parse()
+	debug.SetGCPercent(1000) // miniredis builds a Lua interpreter for each script
 	logging.Disable()
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	if *only != "" {

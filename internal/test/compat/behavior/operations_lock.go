@@ -36,6 +36,7 @@ var lockKinds = map[string]func(*world) lock.AcquireFunc{
 		return openLocker(w, 0, lock.Options{NoRenew: true}).Mutex("job").Lock
 	},
 	"reader": func(w *world) lock.AcquireFunc { return openLocker(w, 0, lock.Options{}).RWMutex("job").RLock },
+	"permit": func(w *world) lock.AcquireFunc { return openLocker(w, 0, lock.Options{}).Semaphore("job", 2).Acquire },
 	"All": func(w *world) lock.AcquireFunc {
 		locker := openLocker(w, 0, lock.Options{})
 		return lock.All(locker.Mutex("job"), locker.Mutex("other"))

@@ -69,10 +69,10 @@ func inVirtualTime(t *testing.T, scenario string, run func(*world)) {
 	})
 }
 
-// notePanic, if deferred, turns a panic into a harm, so that the report names its scenario.
+// notePanic, if deferred, records a panic, so that the report names its scenario.
 func (r *result) notePanic() {
 	if cause := recover(); cause != nil {
-		r.Harms = append(r.Harms, fmt.Sprint("panics: ", cause))
+		r.Broken = fmt.Sprint("panic: ", cause)
 	}
 }
 
