@@ -41,7 +41,10 @@ func callsTable(t *testing.T) {
 		}
 		for _, set := range sets {
 			inVirtualTime(t, op.name+" ["+strings.Join(set, ", ")+"]", func(w *world) {
-				w.strike = func() { w.inject(set) }
+				w.strike = func() {
+					redistest.Sleep(0) // The preparation may still have requests in flight.
+					w.inject(set)
+				}
 				w.noteError(op.run(w))
 				redistest.Sleep(leaseTTL + time.Second) // A loss may be reported only when the lease expires.
 				w.noteEvents()
