@@ -28,7 +28,7 @@ const (
 	// repeats is how often a scenario with a difference runs again, on both sides. If its result varies,
 	// it proves nothing and is left out. That includes a result that varies only in the working tree,
 	// because the release may just have shown its rare result less often.
-	repeats = 10
+	repeats = 15
 
 	workingTree = "the working tree"
 )
