@@ -51,7 +51,7 @@ var (
 func main() {
 	testing.Init()
 	flag.Parse()
-	debug.SetGCPercent(1000) // miniredis builds a Lua interpreter for each script
+	debug.SetGCPercent(400) // miniredis builds a Lua interpreter for each script
 	logging.Disable()
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	if *only != "" {

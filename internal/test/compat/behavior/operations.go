@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 Programs of earlier releases use deprecated names.
+
 package main
 
 import (
