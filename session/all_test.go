@@ -124,7 +124,7 @@ func TestAllSendsNoHello(t *testing.T) {
 	require.NoError(t, restricted.Client(t).Do(ctx, "acl", "setuser", "default", "-info", "-cluster").Err())
 	for name, c := range map[string]redispatterns.Client{
 		"redis": redistest.Real(t).Client(t), "miniredis": redistest.Mini(t).Client(t), "restricted": restricted.Client(t),
-		"cluster of one": redistest.OneNode(t).Client(t), "cluster": redistest.ThreeMasters(t).Client(t),
+		"cluster of one": redistest.OwnCluster(t, 1, time.Minute).Client(t), "cluster": redistest.ThreeMasters(t).Client(t),
 	} {
 		hidden := &helloRecorder{Client: c}
 		store := newStore[user](t, hidden, &session.Options{Prefix: redistest.ID() + ":", Timeout: time.Minute})

@@ -137,6 +137,8 @@ func useWindows(c *calls, w *ranking.Windows) {
 	c.did("Windows.Best", err)
 	_, err = w.Get(c.ctx, "alice")
 	c.did("Windows.Get", err)
+	_, _, err = w.Bounds(c.ctx, ranking.Daily, time.Time{})
+	c.did("Windows.Bounds", err)
 	c.did("Windows.Remove", w.Remove(c.ctx, "alice"))
 	_, err = w.Board(ranking.Daily).Top(c.ctx, 1)
 	c.did("Windows.Board", err)

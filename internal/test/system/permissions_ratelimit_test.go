@@ -82,6 +82,8 @@ func useLimiter(c *calls, l *ratelimit.Limiter) {
 		_, err = l.AllowN(c.ctx, "user42", 2)
 		c.did("Limiter.AllowN", err)
 	}
+	_, _, err = l.AllowAtMost(c.ctx, "user43", 1000)
+	c.did("Limiter.AllowAtMost", err)
 	for range 3 { // two of these are denied
 		_, err = l.Allow(c.ctx, "user42")
 		c.did("Limiter.Allow", err)
