@@ -100,7 +100,11 @@ func TestCallThatLeavesBeforeItIsSentIsNeverExecuted(t *testing.T) {
 // One batched client, one rediscall.Client and one Clock serve both primaries.
 func TestHangingPrimaryDoesNotAffectTheOthers(t *testing.T) {
 	redistest.Slow(t)
-	ctx, cluster := t.Context(), redistest.OwnCluster(t, 2, time.Hour)
+	ctx, cluster := t.Context(), redistest.OwnCluster(t, 2, time.Minute)
+	// The paused primary must not count as dead. A Cluster of Valkey 9 may fail to form with so long a timeout.
+	require.NoError(t, cluster.Client(t).ForEachMaster(ctx, func(ctx context.Context, node *redis.Client) error {
+		return node.ConfigSet(ctx, "cluster-node-timeout", "3600000").Err()
+	}))
 	for _, obeysDeadlines := range []bool{true, false} {
 		c := cluster.Client(t, func(o *redis.ClusterOptions) {
 			o.ContextTimeoutEnabled, o.ReadTimeout, o.PoolSize = obeysDeadlines, time.Hour, 1000
